@@ -150,6 +150,9 @@ func (r *reader) checkTargets() {
 	r.checkHTTPFunctions(patterns)
 	r.checkScheduled(patterns)
 	r.checkRecorded(patterns)
+	for _, t := range r.module.Timers {
+		t.check(r, patterns)
+	}
 	for _, in := range r.module.Ingresses {
 		for _, t := range in.Topics {
 			r.checkTopicTargets(t, patterns)

@@ -20,6 +20,7 @@ const (
 	kindSchedule    = ownKinds + "schedule"
 	kindLogin       = ownKinds + "login"
 	kindRequires    = ownKinds + "requires"
+	kindTimers      = ownKinds + "timers"
 
 	// ownKinds begins the kinds that StateFun does not have.
 	ownKinds = "statefun-kafka.v1/"
@@ -38,6 +39,7 @@ var kinds = map[string]func(*reader, *object){
 	kindSchedule:    (*reader).schedule,
 	kindLogin:       (*reader).login,
 	kindRequires:    (*reader).requires,
+	kindTimers:      readTimers,
 }
 
 // A component is a document of a known kind whose spec, or override, is a map.

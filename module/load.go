@@ -129,7 +129,7 @@ type reader struct {
 		endpoints                  map[Pattern]Position
 		ingresses, egresses, sinks map[protocol.TypeName]Position
 		listens                    listens
-		schedules                  map[protocol.TypeName]Position
+		schedules, timers          map[protocol.TypeName]Position
 		logins                     map[string]Position // by each name in for
 	}
 	fillings fillings  // of placeholders
@@ -155,6 +155,7 @@ func newReader(opt Options) *reader {
 	}
 	r.declared.endpoints, r.declared.listens = map[Pattern]Position{}, listens{}
 	r.declared.ingresses, r.declared.egresses, r.declared.sinks = map[protocol.TypeName]Position{}, map[protocol.TypeName]Position{}, map[protocol.TypeName]Position{}
+	r.declared.timers = map[protocol.TypeName]Position{}
 	r.declared.schedules, r.declared.logins = map[protocol.TypeName]Position{}, map[string]Position{}
 	return r
 }

@@ -38,6 +38,8 @@ func identityOf(kind string) identity {
 		return identity{key: "listen", changeable: true}
 	case kindLogin:
 		return identity{key: "for", changeable: true}
+	case kindTimers:
+		return identity{key: "function"}
 	case kindRequires:
 		return identity{key: "features", changeable: true}
 	case kindApplication:

@@ -12,10 +12,10 @@ type problemCase struct{ text, want string }
 var documentProblems = map[string]problemCase{
 	"F2 an unknown kind lists the known ones": {
 		"kind: io.statefun.kafka.v1/ingres\nspec: {}\n",
-		`module.yaml:1: kind: "io.statefun.kafka.v1/ingres" is not a kind; known kinds are io.statefun.endpoints.v1/http, io.statefun.endpoints.v2/http, io.statefun.kafka.v1/egress, io.statefun.kafka.v1/ingress, statefun-kafka.v1/application, statefun-kafka.v1/http-egress, statefun-kafka.v1/http-ingress, statefun-kafka.v1/login, statefun-kafka.v1/registry, statefun-kafka.v1/requires or statefun-kafka.v1/schedule (did you mean "io.statefun.kafka.v1/ingress"?)`},
+		`module.yaml:1: kind: "io.statefun.kafka.v1/ingres" is not a kind; known kinds are io.statefun.endpoints.v1/http, io.statefun.endpoints.v2/http, io.statefun.kafka.v1/egress, io.statefun.kafka.v1/ingress, statefun-kafka.v1/application, statefun-kafka.v1/http-egress, statefun-kafka.v1/http-ingress, statefun-kafka.v1/login, statefun-kafka.v1/registry, statefun-kafka.v1/requires, statefun-kafka.v1/schedule or statefun-kafka.v1/timers (did you mean "io.statefun.kafka.v1/ingress"?)`},
 	"kinesis is refused as such": {
 		"kind: io.statefun.kinesis.v1/egress\nspec: {}\n",
-		`module.yaml:1: kind: "io.statefun.kinesis.v1/egress" is not supported: only Kafka is; known kinds are io.statefun.endpoints.v1/http, io.statefun.endpoints.v2/http, io.statefun.kafka.v1/egress, io.statefun.kafka.v1/ingress, statefun-kafka.v1/application, statefun-kafka.v1/http-egress, statefun-kafka.v1/http-ingress, statefun-kafka.v1/login, statefun-kafka.v1/registry, statefun-kafka.v1/requires or statefun-kafka.v1/schedule (let Kafka Connect copy the Kinesis streams to Kafka topics and back, and use the Kafka kinds)`},
+		`module.yaml:1: kind: "io.statefun.kinesis.v1/egress" is not supported: only Kafka is; known kinds are io.statefun.endpoints.v1/http, io.statefun.endpoints.v2/http, io.statefun.kafka.v1/egress, io.statefun.kafka.v1/ingress, statefun-kafka.v1/application, statefun-kafka.v1/http-egress, statefun-kafka.v1/http-ingress, statefun-kafka.v1/login, statefun-kafka.v1/registry, statefun-kafka.v1/requires, statefun-kafka.v1/schedule or statefun-kafka.v1/timers (let Kafka Connect copy the Kinesis streams to Kafka topics and back, and use the Kafka kinds)`},
 	"F3 a document without spec": {"\nkind: io.statefun.kafka.v1/egress\n", `module.yaml:2: missing key "spec"`},
 	"F3 a document without kind": {"spec: {}\n", `module.yaml:1: missing key "kind"`},
 	"F3 an empty map":            {"{}\n", "module.yaml:1: missing key \"kind\"\nmodule.yaml:1: missing key \"spec\""},
@@ -187,7 +187,7 @@ var egressProblems = map[string]problemCase{
 	"text that is not YAML does not hide the next document": {
 		"kind: [a\nspec: b\n---\nkind: x/y\nspec: {}\n",
 		"module.yaml:2: not YAML: ',' or ']' must be specified\n" +
-			"module.yaml:4: kind: \"x/y\" is not a kind; known kinds are io.statefun.endpoints.v1/http, io.statefun.endpoints.v2/http, io.statefun.kafka.v1/egress, io.statefun.kafka.v1/ingress, statefun-kafka.v1/application, statefun-kafka.v1/http-egress, statefun-kafka.v1/http-ingress, statefun-kafka.v1/login, statefun-kafka.v1/registry, statefun-kafka.v1/requires or statefun-kafka.v1/schedule"},
+			"module.yaml:4: kind: \"x/y\" is not a kind; known kinds are io.statefun.endpoints.v1/http, io.statefun.endpoints.v2/http, io.statefun.kafka.v1/egress, io.statefun.kafka.v1/ingress, statefun-kafka.v1/application, statefun-kafka.v1/http-egress, statefun-kafka.v1/http-ingress, statefun-kafka.v1/login, statefun-kafka.v1/registry, statefun-kafka.v1/requires, statefun-kafka.v1/schedule or statefun-kafka.v1/timers"},
 	"a tab for indentation": {"kind: a\nspec:\n\tid: b\n", "module.yaml:3: not YAML: found character '\\t' that cannot start any token (indent with spaces: YAML allows no tabs there)"},
 }
 

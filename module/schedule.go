@@ -43,7 +43,7 @@ func (r *reader) schedule(o *object) {
 	o.need("function", "function: shop/report")
 	s := Schedule{ID: o.typename("id"), Position: o.where("id"), Zone: o.zone("zone")}
 	s.Cron = o.cron("cron")
-	s.Function = TypeName(read(o, "function", Pattern{}, parseScheduled))
+	s.Function = TypeName(read(o, "function", Pattern{}, parseOneFunction))
 	s.To = o.addressID("to", s.ID.Name)
 	s.Missed = o.oneOf("missed", MissedLast, []string{MissedLast, MissedAll, MissedNone})
 	s.Paused = o.flag("paused", false)
@@ -69,7 +69,7 @@ func (r *reader) schedule(o *object) {
 	r.module.Schedules = append(r.module.Schedules, s)
 }
 
-func parseScheduled(text string) (Pattern, error) {
+func parseOneFunction(text string) (Pattern, error) {
 	p, err := ParsePattern(text)
 	if err != nil || p.Whole() {
 		return Pattern{}, fmt.Errorf("%q is no function: name one function, as shop/report", text)

@@ -29,7 +29,7 @@ func TestTheTablesOfKeysAreCurrent(t *testing.T) {
 	for name, rows := range map[string][]row{
 		"endpoint": endpointKeys, "ingress": ingressKeys, "record": recordKeys, "egress": egressKeys, "httpEgress": httpEgressKeys,
 		"httpIngress": httpIngressKeys, "schedule": scheduleKeys, "login": loginKeys, "registry": registryKeys, "requires": requiresKeys,
-		"application": applicationKeys, "recording": recordingKeys, "limit": limitKeys,
+		"application": applicationKeys, "recording": recordingKeys, "limit": limitKeys, "timers": timersKeys,
 	} {
 		mark := "<!-- Made from " + name + "Keys in internal/moduleschema -->\n\n"
 		table, want := regexp.MustCompile(mark+`(\|.*\n)*`), mark+markdownTable(rows)

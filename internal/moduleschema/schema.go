@@ -42,6 +42,7 @@ func kinds() map[string][]row {
 		"statefun-kafka.v1/registry":     registryKeys,
 		"statefun-kafka.v1/requires":     requiresKeys,
 		"statefun-kafka.v1/schedule":     scheduleKeys,
+		"statefun-kafka.v1/timers":       timersKeys,
 	}
 }
 

@@ -55,6 +55,7 @@ func Compare(before, after *module.Module, partitions int32) []Change {
 	c.registries()
 	c.schedules()
 	c.logins()
+	c.came(timers, c.keys)
 	c.keys(requires)
 	for i := range c.changes {
 		one := &c.changes[i]
@@ -121,6 +122,7 @@ const (
 	registry    = "schema registry "
 	schedule    = "schedule "
 	login       = "log-in for "
+	timers      = "timers of "
 	requires    = "requires"
 )
 
@@ -168,6 +170,9 @@ func partsOf(m *module.Module) parts {
 	for i := range m.Logins {
 		name := loginName(&m.Logins[i])
 		names, p.logins[name] = append(names, name), &m.Logins[i]
+	}
+	for _, t := range m.Timers {
+		names = append(names, timers+t.Function.String())
 	}
 	if len(m.Requires) > 0 {
 		names = append(names, requires)
