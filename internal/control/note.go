@@ -6,11 +6,12 @@ import "time"
 const (
 	NoteOutOfOrder = "out-of-order" // with backlogOrder: time, messages have missed their places
 	NoteCycle      = "cycle"        // timers wait for a cycle of functions, which slows a backlog
+	NoteSlowReply  = "slow-reply"   // live timers are late, because they wait for a function that may reply
 )
 
 // Note is something that operators should know, although the application works.
 type Note struct {
-	Kind   string    `json:"kind" enum:"out-of-order,cycle"`
+	Kind   string    `json:"kind" enum:"out-of-order,cycle,slow-reply"`
 	What   string    `json:"what" doc:"One sentence, without a full stop"`
 	Why    string    `json:"why" doc:"What else is known of it"`
 	Since  time.Time `json:"since" doc:"When it began"`

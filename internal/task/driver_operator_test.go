@@ -74,7 +74,7 @@ func (d *driver) operate() {
 func (d *driver) await() {
 	switch {
 	case d.awaited.Left() == 0:
-		d.awaited.Add(d.task, nil)
+		d.awaited.Add(d.task, func(protocol.TypeName) bool { return true })
 	case d.oneIn(2):
 		d.awaited.GiveUp()
 	default:

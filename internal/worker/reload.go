@@ -203,7 +203,7 @@ func (v *moduleVersion) Apply() {
 	w.heedPauses()
 	v.applyIngresses()
 	v.applyRecording()
-	if before, after := &v.before.Application, &v.after.Application; before.TimersWait != after.TimersWait || before.TimersWaitFor != after.TimersWaitFor {
+	if v.changesTimers() {
 		w.replaceReaders()
 	}
 	if v.before.Application.StandbyReplicas != v.after.Application.StandbyReplicas {
@@ -212,6 +212,13 @@ func (v *moduleVersion) Apply() {
 	for _, c := range v.changes {
 		w.log.Info("the module has changed", "change", c.String())
 	}
+}
+
+// changesTimers reports whether timers wait for other things afterwards.
+func (v *moduleVersion) changesTimers() bool {
+	before, after := &v.before.Application, &v.after.Application
+	same := func(a, b module.Timers) bool { return a.Function == b.Function && slices.Equal(a.TimesOut, b.TimesOut) }
+	return before.TimersWait != after.TimersWait || before.TimersWaitFor != after.TimersWaitFor || !slices.EqualFunc(v.before.Timers, v.after.Timers, same)
 }
 
 // forgetMetrics deletes the metrics of removed endpoints. Otherwise an endpoint that was down would be shown as down for ever.

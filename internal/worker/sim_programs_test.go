@@ -50,7 +50,11 @@ func eachGroup(t *testing.T, test func(*testing.T, programs.Group) (outcomes []s
 }
 
 func functionsOf(t *testing.T, g programs.Group) inprocess.Function {
-	handler, err := statefun.NewHandler(programs.Functions("test/out", "", g...)...)
+	return inProcessOf(t, programs.Functions("test/out", "", g...))
+}
+
+func inProcessOf(t *testing.T, functions []statefun.Function) inprocess.Function {
+	handler, err := statefun.NewHandler(functions...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +75,12 @@ type programRun struct {
 }
 
 func newProgramRun(t *testing.T, g programs.Group, application string) *programRun {
-	r, functions := &programRun{group: g, rng: rand.New(rand.NewPCG(g[0].Seed, 1))}, functionsOf(t, g)
+	return startPrograms(t, g, functionsOf(t, g), application, "")
+}
+
+// startPrograms takes further keys of the application, and further documents of the module.
+func startPrograms(t *testing.T, g programs.Group, functions inprocess.Function, application, documents string) *programRun {
+	r := &programRun{group: g, rng: rand.New(rand.NewPCG(g[0].Seed, 1))}
 	serve := func(ctx context.Context, request *protocol.Request, a *protocol.Answer) error {
 		time.Sleep(5 * time.Millisecond)
 		if r.failIn.Add(-1) == 0 {
@@ -80,7 +89,7 @@ func newProgramRun(t *testing.T, g programs.Group, application string) *programR
 		return functions(ctx, request, a)
 	}
 	r.lab = newLab(t, setting{
-		module: replaced("  id: app\n", "  id: app\n"+application) + moduleOfPrograms(g), topics: programs.Topics(""),
+		module: replaced("  id: app\n", "  id: app\n"+application) + moduleOfPrograms(g) + documents, topics: programs.Topics(""),
 		change: func(c *Config) { c.Functions = serve },
 	}, nil)
 	r.all = []*lab{r.lab, r.beside("w2")}
@@ -227,6 +236,32 @@ func TestRandomProgramsKeepThePromisesOfTheDefaultOrder(t *testing.T) {
 			outcomes = append(outcomes, string(p.Kind))
 		}
 		return outcomes
+	})
+}
+
+func TestRandomProgramsBesideASlowReplier(t *testing.T) {
+	eachGroup(t, func(t *testing.T, g programs.Group) []string {
+		g = programs.NewGroup(g[0].Seed, max(len(g), 8))                   // few timers of one program are short enough
+		slow, variant := programs.AddSlowReplies(g), g[0].Seed+g[0].Seed/4 // each kind of program gets each variant
+		order, documents := []string{"", byTime}[variant%2], []string{"", slow.TimesOut()}[variant/2%2]
+		r := startPrograms(t, g, inProcessOf(t, slow.Functions("test/out")), order, documents)
+		r.began = r.began.Add(2 * time.Second) // what waits right after a start counts as a backlog
+		r.write(0, g.Slots())
+		r.results()
+		all, beforeReply, latest := slow.Fired()
+		named := r.hasNote(control.NoteSlowReply, "programs/f3") || r.all[1].hasNote(control.NoteSlowReply, "programs/f3")
+		switch {
+		case documents != "":
+			if r.judge(true); latest > 700*time.Millisecond || named {
+				t.Errorf("a timeout is %v late; status names the replier: %t", latest, named)
+			}
+		case g[0].Kind == programs.AnyWay: // the module may lack the way to the asking function
+		case order == "" && beforeReply > 0:
+			t.Errorf("%d of %d deadlines have overtaken their replies", beforeReply, all)
+		case latest > 3*time.Second && !named:
+			t.Errorf("a deadline is %v late, and status does not name the replier", latest)
+		}
+		return []string{fmt.Sprintf("byTime=%t, timesOut=%t, overtaken=%t, named=%t", order != "", documents != "", beforeReply > 0, named)}
 	})
 }
 

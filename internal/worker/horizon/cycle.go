@@ -136,7 +136,7 @@ func (g *Gate) age(c *task.Call, messages []protocol.Envelope) {
 // cycleNotes names the cycles that slow a backlog.
 func (g *Gate) cycleNotes() (list []control.Note) {
 	for _, f := range g.flows {
-		if len(f.returning) == 0 || f.slowFrom.IsZero() || g.now.Sub(f.slowFrom) < slowCycle {
+		if len(f.returning) == 0 || f.slowFrom.IsZero() || g.now.Sub(f.slowFrom) < slowCycle || g.ways.slow.delay(f.function, g.now) {
 			continue
 		}
 		var names []string

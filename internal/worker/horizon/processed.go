@@ -20,7 +20,9 @@ const restPerTroubled = 5 * time.Microsecond
 // then waits for the messages that the functions have, once for each hop. Messages to other workers
 // are followed by the rounds of a proof.
 type processed struct {
-	functions []protocol.TypeName // nil: all
+	functions []protocol.TypeName // nil: all but those of except
+	except    []protocol.TypeName
+	repliers  []protocol.TypeName // those of the functions that may reply to the lanes
 	measure   measure
 	hops      int
 
@@ -31,15 +33,21 @@ type processed struct {
 	rounds    int                    // that have not begun
 	left      int                    // messages of this round
 
-	began, movedAt, checkedAt time.Time
+	slow protocol.TypeName // the replier that keeps this wait from ending, if any
+
+	began, movedAt, checkedAt, sampledAt time.Time
 }
 
 // processedBy returns what follows a set of functions. Lanes with the same set share it.
-func (g *Gate) processedBy(functions []protocol.TypeName) *processed {
-	if i := slices.IndexFunc(g.processed, func(p *processed) bool { return slices.Equal(p.functions, functions) }); i >= 0 {
+func (g *Gate) processedBy(functions, except []protocol.TypeName) *processed {
+	by := measure(fmt.Sprint(" processed by ", functions))
+	if functions == nil && len(except) > 0 {
+		by += measure(fmt.Sprint(" except ", except))
+	}
+	if i := slices.IndexFunc(g.processed, func(p *processed) bool { return p.measure == by }); i >= 0 {
 		return g.processed[i]
 	}
-	p := &processed{functions: functions, measure: measure(fmt.Sprint(" processed by ", functions)), hops: mostHops, messages: task.NewAwaited(), unsettled: true}
+	p := &processed{functions: functions, except: except, measure: by, hops: mostHops, messages: task.NewAwaited(), unsettled: true}
 	if functions != nil {
 		p.hops = min(len(functions), mostHops)
 	}
@@ -48,7 +56,26 @@ func (g *Gate) processedBy(functions []protocol.TypeName) *processed {
 }
 
 func (p *processed) follows(fn protocol.TypeName) bool {
-	return p.functions == nil || slices.Contains(p.functions, fn)
+	return p.functions == nil && !slices.Contains(p.except, fn) || slices.Contains(p.functions, fn)
+}
+
+// heldBy names the entry by which an owner tells that its offset waits for a replier.
+func (p *processed) heldBy(fn protocol.TypeName) measure {
+	return p.measure + " held by " + measure(fn.String())
+}
+
+// findSlow reports whether another replier than before holds the wait. It looks only at a round that
+// has lasted, in which the quick functions have finished.
+func (p *processed) findSlow(now time.Time) (changed bool) {
+	if len(p.repliers) == 0 || now.Sub(p.began) < Margin || now.Sub(p.sampledAt) < 2*lookEvery {
+		return false
+	}
+	slow := p.messages.Busiest()
+	if !slices.Contains(p.repliers, slow) {
+		slow = protocol.TypeName{}
+	}
+	changed, p.slow, p.sampledAt = slow != p.slow, slow, now
+	return changed
 }
 
 // offset returns the offset below which the records of a source are processed. Without a
@@ -92,9 +119,14 @@ func (g *Gate) follow(p *processed) {
 			return
 		}
 		for _, t := range g.tasks {
-			p.messages.Add(t, p.functions)
+			p.messages.Add(t, p.follows)
 		}
-		p.checkedAt = time.Time{}
+		p.checkedAt, p.sampledAt = time.Time{}, g.now
+	}
+	if p.findSlow(g.now) { // the timers that wait may be those of another worker
+		for _, t := range g.tasks {
+			g.telling.note(t, g.now)
+		}
 	}
 }
 
@@ -154,7 +186,7 @@ func (g *Gate) endWait(p *processed, done map[*task.Source]int64) {
 			}
 		}
 	}
-	p.done, p.awaited = done, nil
+	p.done, p.awaited, p.slow = done, nil, protocol.TypeName{}
 }
 
 // givenUp counts the addresses whose messages are not awaited any more, and their partitions.

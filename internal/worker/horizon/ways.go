@@ -27,6 +27,7 @@ type ways struct {
 	last       way
 	timers     map[protocol.TypeName]bool
 	unreported []way // undeclared, to functions that have had no timer so far
+	slow       slowRepliers
 }
 
 func (g *Gate) resetWays(m *module.Module) {
@@ -63,7 +64,7 @@ func (g *Gate) noteWay(w way) {
 	leadsToSender := func(t topic) bool { return t.name == w.topic || w.topic == "" && slices.Contains(t.reaches, w.from) }
 	first := slices.IndexFunc(g.topics, leadsToSender)
 	declared := slices.ContainsFunc(g.topics, func(t topic) bool { return leadsToSender(t) && slices.Contains(t.reaches, w.to) })
-	if first >= 0 && !declared && w.from != w.to {
+	if first >= 0 && !declared && w.from != w.to && !g.isTimedOut(w.from, w.to) {
 		w.topic = g.topics[first].name
 		g.ways.unreported = append(g.ways.unreported, w)
 		g.reportWays()

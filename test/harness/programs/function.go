@@ -31,12 +31,7 @@ func TypeName(function int) statefun.TypeName {
 // Functions returns the three functions, which run some programs side by side. The name of their
 // topic begins with prefix.
 func Functions(egress statefun.TypeName, prefix string, all ...*Program) (list []statefun.Function) {
-	byID := map[string]*Program{}
-	for _, p := range all {
-		for _, a := range p.Acts {
-			byID[a.At.ID] = p
-		}
-	}
+	byID := programsByID(all)
 	invoke := statefun.ByType(statefun.On(Message, func(ctx *statefun.Context, value string) error {
 		p := byID[ctx.Self().ID]
 		number, err := strconv.Atoi(value)
@@ -51,6 +46,16 @@ func Functions(egress statefun.TypeName, prefix string, all ...*Program) (list [
 		list = append(list, statefun.Function{Type: TypeName(function), States: []statefun.State{kept, entries}, Invoke: invoke})
 	}
 	return list
+}
+
+func programsByID(all []*Program) map[string]*Program {
+	byID := map[string]*Program{}
+	for _, p := range all {
+		for _, a := range p.Acts {
+			byID[a.At.ID] = p
+		}
+	}
+	return byID
 }
 
 func messageOf(number int) statefun.TypedValue { return Message.Of(strconv.Itoa(number)) }

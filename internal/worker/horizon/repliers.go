@@ -1,0 +1,157 @@
+package horizon
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+)
+
+// A timer waits for the replies to earlier messages. That is right for a deadline and wrong for a
+// timeout, and only the program knows which it has. This file names the function that makes live
+// timers late, so that its author can declare it. Nothing here changes when a timer fires.
+
+const (
+	// slowReply is how long a due timer may wait for a replier before that is reported.
+	slowReply = time.Second
+	// slowReplyShownFor is how long status names a replier after the last such wait.
+	slowReplyShownFor = 10 * time.Minute
+)
+
+// slowRepliers has the ways back, from a replier to its asker, that have made timers late.
+type slowRepliers []*slowReplier
+
+type slowReplier struct {
+	way
+	longest     time.Duration
+	since, last time.Time
+}
+
+func adviceOnReplies(w way) string {
+	return fmt.Sprintf("If they are timeouts, give %s times_out=[%q] and generate the module again; if they are deadlines, give it times_out=[]. "+
+		"In a module of your own, that is timesOut in a document statefun-kafka.v1/timers", w.to, w.from.String())
+}
+
+func (list *slowRepliers) note(w way, waited time.Duration, now time.Time, log *slog.Logger) {
+	*list = slices.DeleteFunc(*list, func(r *slowReplier) bool { return r.isOver(now) })
+	if i := slices.IndexFunc(*list, func(r *slowReplier) bool { return r.way == w }); i >= 0 {
+		r := (*list)[i]
+		r.longest, r.last = max(r.longest, waited), now
+		return
+	}
+	*list = append(*list, &slowReplier{way: w, longest: waited, since: now.Add(-waited), last: now})
+	log.Warn("timers are late, because they wait for a function that may reply",
+		"function", w.to.String(), "waits_for", w.from.String(), "remedy", adviceOnReplies(w))
+}
+
+func (r *slowReplier) isOver(now time.Time) bool { return now.Sub(r.last) > slowReplyShownFor }
+
+// delay reports whether a replier has just made the timers of a function late.
+func (list slowRepliers) delay(fn protocol.TypeName, now time.Time) bool {
+	return slices.ContainsFunc(list, func(r *slowReplier) bool { return r.to == fn && now.Sub(r.last) <= slowCycle })
+}
+
+func (list slowRepliers) notes(now time.Time) (notes []control.Note) {
+	for _, r := range list {
+		if !r.isOver(now) {
+			notes = append(notes, control.Note{
+				Kind: control.NoteSlowReply, What: fmt.Sprintf("timers of %s wait for %s", r.to, r.from), Since: r.since,
+				Why: fmt.Sprintf("it may reply, so they were up to %v late", r.longest.Round(time.Second)), Advice: adviceOnReplies(r.way),
+			})
+		}
+	}
+	return notes
+}
+
+// watchRepliers is called in each step of the loop.
+func (g *Gate) watchRepliers() {
+	for _, a := range g.askers {
+		if _, declared := g.timesOut[a.function]; declared || g.whole != nil {
+			continue
+		}
+		// A wait that has begun with these tasks is the backlog of a stop or a failover.
+		awaited, waited := g.waitOf(a)
+		if waited > slowReply && g.now.Sub(g.resetAt) > waited+slowReply && !g.isBehind(g.lanes[g.Lane(a.function)]) {
+			g.ways.slow.note(way{from: awaited, to: a.function}, waited, g.now, g.Log)
+		}
+	}
+}
+
+// waitOf returns the replier for which due timers of a function wait, and how long they have waited.
+// The duration is 0 if they wait for no replier.
+func (g *Gate) waitOf(a asker) (replier protocol.TypeName, waited time.Duration) {
+	number := g.Lane(a.function)
+	l := g.lanes[number]
+	if !g.byTime() {
+		if replier = l.awaitedFunction(); !g.ways.timers[a.function] || !slices.Contains(a.repliers, replier) {
+			return replier, 0
+		}
+		return replier, l.waited(g.now)
+	}
+	f := g.flows[number]
+	isHeld, isLive := f.waitedAt.Equal(g.now) || !l.heldSince.IsZero(), f.timers.watermark > g.resetAt.UnixMilli()
+	if replier = f.timers.awaitedSender(); !isHeld || !isLive || !slices.Contains(a.repliers, replier) {
+		f.replies = replyWait{}
+		return replier, 0
+	}
+	return replier, min(f.replies.extend(replier, g.now), g.now.Sub(time.UnixMilli(f.timers.watermark)))
+}
+
+// replyWait is an unbroken wait of live timers for repliers, with backlogOrder: time.
+type replyWait struct {
+	since        time.Time
+	replier      protocol.TypeName
+	replierSince time.Time
+}
+
+// extend returns the length of the wait, or 0 if the replier has only just begun to hold it. When a
+// slow function ends, each function behind it holds the watermark for a round trip.
+func (w *replyWait) extend(replier protocol.TypeName, now time.Time) time.Duration {
+	if w.replier != replier {
+		*w = replyWait{cmp.Or(w.since, now), replier, now}
+	}
+	if now.Sub(w.replierSince) < 2*Margin {
+		return 0
+	}
+	return now.Sub(w.since)
+}
+
+// awaitedFunction returns the replier whose messages hold a horizon, here or on another worker.
+func (l *lane) awaitedFunction() (none protocol.TypeName) {
+	if l.through == nil {
+		return none
+	}
+	return cmp.Or(l.through.slow, l.slowElsewhere)
+}
+
+// findSlowElsewhere returns the replier that an owner names whom the oldest proof awaits.
+func (l *lane) findSlowElsewhere(a *Answer) (none protocol.TypeName) {
+	if l.through == nil || l.heldSince.IsZero() || len(l.proofs) == 0 {
+		return none
+	}
+	for _, to := range l.proofs[0].committed {
+		for _, fn := range l.through.repliers {
+			if a.Read[to.TopicPartition].entry(to.TopicPartition, l.through.heldBy(fn)) != "" {
+				return fn
+			}
+		}
+	}
+	return none
+}
+
+// awaitedSender returns the function whose messages hold a watermark. A sender that only waits for
+// its own watermark is not the cause. The search ends, because senders form no cycle.
+func (l *lane) awaitedSender() (none protocol.TypeName) {
+	if l.proven == nil || l.proven.sender == nil {
+		return none
+	}
+	sender := l.proven.sender
+	if sender.records.open || sender.records.watermark > l.watermark+slowReply.Milliseconds() {
+		return sender.function
+	}
+	return sender.records.awaitedSender()
+}
