@@ -29,6 +29,7 @@ class Inputs(NamedTuple):
     missed: Missed | None
     prefetch: Prefetch | None = None
     sends_to: tuple[str, ...] | None = None
+    times_out: tuple[str, ...] | None = None
 
 
 def several(value: Any) -> tuple[Any, ...]:
@@ -40,13 +41,13 @@ def several(value: Any) -> tuple[Any, ...]:
     return tuple(value) if isinstance(value, Iterable) and not isinstance(value, str | type) else (value,)
 
 
-def receivers_in(sends_to: Receivers) -> tuple[str, ...] | None:
-    """The names in the argument sends_to."""
-    if sends_to is None:
+def receivers_in(functions: Receivers, argument: str = "sends_to") -> tuple[str, ...] | None:
+    """The names in an argument that lists functions."""
+    if functions is None:
         return None
-    names: tuple[Any, ...] = tuple(getattr(each, "name", each) for each in sends_to) if isinstance(sends_to, list | tuple) else ("",)
+    names: tuple[Any, ...] = tuple(getattr(each, "name", each) for each in functions) if isinstance(functions, list | tuple) else ("",)
     if not all(isinstance(each, str) and each for each in names):
-        raise TypeError(f'sends_to={sends_to!r} is no list of functions: write, for example, sends_to=[order, "invoice"]')
+        raise TypeError(f'{argument}={functions!r} is no list of functions: write, for example, {argument}=[order, "invoice"]')
     return names
 
 

@@ -66,3 +66,4 @@ class WorkflowOptions(TypedDict, total=False):
     zone: str | None
     missed: Missed | None
     sends_to: Receivers
+    times_out: Receivers

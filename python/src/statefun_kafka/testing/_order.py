@@ -12,7 +12,7 @@ from functools import cached_property
 from .._app.app import App
 from .._app.log import log
 from .._app.messages import Address
-from .._app.reaches import reaches
+from .._app.reaches import reaches, timed_out
 from .._app.topics import ingress_topics
 
 # A worker reports no message that is less late.
@@ -92,7 +92,7 @@ class OrderWarnings:
             each if sender in targets else each[each.index(sender) + 1 :] for targets, each in self._topics if sender in targets + each
         ]
         returns = any(to in targets and to in reached and sender in reached for targets, reached in self._topics)
-        if lists and not returns and not any(to in each for each in lists):
+        if lists and not returns and not any(to in each for each in lists) and sender not in timed_out(self._app).get(to, ()):
             self._undeclared.add((sender, to))
             log.warning(
                 "%s sends to %s on a way that the module does not declare, so in a backlog its messages can be overtaken: "
