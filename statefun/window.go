@@ -73,10 +73,12 @@ func (w Windows[M, V]) Function(name TypeName) Function {
 	if err := cmp.Or(w.checkDurations(), w.checkCode()); err != nil {
 		return Function{Type: name, States: []State{refusal{recentWindows, err}}, Invoke: func(*Context, Message) error { return err }}
 	}
-	f := &windowFunction[M, V]{Windows: w}
+	f := &windowFunction[M, V]{Windows: w, skipsField: skipsField(reflect.TypeFor[V]())}
+	invoke := f.invoke
+	f.code = reflect.ValueOf(invoke).Pointer()
 	f.store = newWindowStore(w.Keep, w.overlap(), f.keysOf)
 	recent := windowMark{recentWindows, w.Message.name}
-	return Function{Type: name, States: []State{recent, openWindows, f.store.closed}, Invoke: f.invoke}
+	return Function{Type: name, States: []State{recent, openWindows, f.store.closed}, Invoke: invoke}
 }
 
 // A windowMark tells a Handler that a function is one of Windows, in the way of a refusal.
@@ -121,7 +123,7 @@ func (w Windows[M, V]) checkCode() error {
 	return checkStorable(reflect.TypeFor[V](), map[reflect.Type]bool{})
 }
 
-// checkStorable refuses a type with a part that JSON would drop or change after each message.
+// checkStorable refuses a type with a part that JSON would drop or change between two messages.
 func checkStorable(t reflect.Type, seen map[reflect.Type]bool) error {
 	if encodesItself(t) {
 		return checkEmbedded(t)

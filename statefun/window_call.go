@@ -17,6 +17,8 @@ type windowFunction[M, V any] struct {
 	Windows[M, V]
 	store      *windowStore
 	namedReply sync.Once
+	code       uintptr // of the Invoke that Windows.Function returns
+	skipsField bool    // V has a field that is not stored
 }
 
 var (
@@ -39,11 +41,16 @@ func (f *windowFunction[M, V]) invoke(ctx *Context, m Message) error {
 		return err
 	}
 	keys := f.windowsAt(millis)
-	windows, err := f.store.load(ctx, keys...)
+	windows, err := f.hold(ctx, keys)
 	if err != nil {
 		return err
 	}
-	for _, key := range keys {
+	for i, key := range keys {
+		if i > 0 {
+			if message, err = f.decode(m); err != nil {
+				return err
+			}
+		}
 		e := windows.find(key)
 		needsTimer := e == nil || e.Skipped
 		if e == nil {
@@ -61,12 +68,11 @@ func (f *windowFunction[M, V]) invoke(ctx *Context, m Message) error {
 			e.Early = true
 			ctx.SendAfter(f.Early, ctx.Self(), windowTimerType.Of(windowTimer{windowKey: key, Revision: e.Revision}))
 		}
-		if err := f.add(e, message); err != nil {
+		if err := f.add(windows, e, message); err != nil {
 			return err
 		}
 	}
-	windows.save(ctx)
-	return nil
+	return f.release(ctx, windows)
 }
 
 // drops reports whether a message of another type than Message is a response or a reply. No code is
@@ -96,9 +102,16 @@ func (h *Handler) isWindowWithout(function protocol.TypeName, typename TypeName)
 	return b != nil && b.windowOf != "" && b.windowOf != typename
 }
 
+// decode returns a message that shares no memory, because a value may keep a part of it and change
+// that later in the batch.
+func (f *windowFunction[M, V]) decode(m Message) (M, error) {
+	m.value, m.copied = clone(m.value), nil
+	return f.Message.from(m, lenient.Reader{MarksNoZone: f.Time != nil})
+}
+
 // read returns a message with its time in milliseconds since 1970.
 func (f *windowFunction[M, V]) read(ctx *Context, m Message) (message M, millis int64, err error) {
-	message, err = f.Message.from(m, lenient.Reader{MarksNoZone: f.Time != nil})
+	message, err = f.decode(m)
 	if err != nil {
 		return message, 0, err
 	}
@@ -156,19 +169,4 @@ func (f *windowFunction[M, V]) valueOf(e *windowEntry) (value V, err error) {
 		return value, fmt.Errorf("read the value of a window: %w", notInvalid(err))
 	}
 	return value, nil
-}
-
-func (f *windowFunction[M, V]) add(e *windowEntry, message M) error {
-	value, err := f.valueOf(e)
-	if err != nil {
-		return err
-	}
-	if err := f.Add(&value, message); err != nil {
-		return err
-	}
-	e.Value, err = json.Marshal(&value)
-	if err != nil {
-		return fmt.Errorf("save the value of a window: %w", notInvalid(err))
-	}
-	return nil
 }

@@ -68,24 +68,32 @@ type loadedWindows struct {
 
 func (s *windowStore) load(ctx *Context, keys ...windowKey) (*loadedWindows, error) {
 	recent, err := recentWindows.Get(ctx)
+	if err != nil {
+		return nil, err
+	}
 	l := &loadedWindows{store: s, open: recent}
+	return l, l.lookUp(ctx, keys)
+}
+
+// lookUp searches the maps for the windows that are not loaded.
+func (l *loadedWindows) lookUp(ctx *Context, keys []windowKey) error {
 	lacking := slices.DeleteFunc(slices.Clone(keys), func(key windowKey) bool { return l.find(key) != nil })
-	if err != nil || len(lacking) == 0 {
-		return l, err
+	if len(lacking) == 0 {
+		return nil
 	}
 	var openErr, closedErr error
 	l.fromOpen, openErr = openWindows.LookupMany(ctx, lacking...)
-	l.fromClosed, closedErr = s.closed.LookupMany(ctx, lacking...)
+	l.fromClosed, closedErr = l.store.closed.LookupMany(ctx, lacking...)
 	if err := cmp.Or(openErr, closedErr); err != nil {
-		s.wantForBatch(ctx)
-		return nil, err
+		l.store.wantForBatch(ctx)
+		return err
 	}
 	for _, key := range lacking {
 		if e, found := l.fromOpen[key]; found {
 			l.open = append(l.open, e)
 		}
 	}
-	return l, nil
+	return nil
 }
 
 // wantForBatch widens a request for entries to both maps and all messages, so that a batch takes one
@@ -130,16 +138,31 @@ func (l *loadedWindows) close(ctx *Context, e windowEntry) {
 	l.open = slices.DeleteFunc(l.open, func(other windowEntry) bool { return other.windowKey == e.windowKey })
 }
 
-// save writes the open windows. The oldest go into their map, if the plain state has no room for all.
-func (l *loadedWindows) save(ctx *Context) {
+// surplus returns the oldest windows, if there are too many for the plain state.
+func (l *loadedWindows) surplus() []windowEntry {
+	return l.open[:max(0, len(l.open)-l.store.mostRecent)]
+}
+
+// moveOut takes the loaded windows out of their map, and puts the surplus there.
+func (l *loadedWindows) moveOut(ctx *Context) {
 	for key := range l.fromOpen {
 		openWindows.Remove(ctx, key)
 	}
+	surplus := l.surplus()
+	for _, e := range surplus {
+		openWindows.Set(ctx, e.windowKey, e)
+	}
+	l.open, l.fromOpen = l.open[len(surplus):], nil
+}
+
+// save writes the open windows. The oldest go into their map, if the plain state has no room for all.
+func (l *loadedWindows) save(ctx *Context) {
+	l.moveOut(ctx)
 	recent, size := l.open, 0
 	for _, e := range recent {
 		size += len(e.Value)
 	}
-	for ; len(recent) > l.store.mostRecent || size > recentBytes; recent = recent[1:] {
+	for ; size > recentBytes; recent = recent[1:] {
 		openWindows.Set(ctx, recent[0].windowKey, recent[0])
 		size -= len(recent[0].Value)
 	}

@@ -8,12 +8,14 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from operator import attrgetter
 from typing import Any
+from unittest.mock import Mock
 from zlib import crc32
 from zoneinfo import ZoneInfo
 
 import pytest
 
 import statefun_kafka as sf
+from statefun_kafka._app.windows.call import WindowCall
 from statefun_kafka.testing import TestKit
 
 SECOND, MINUTE, HOUR, DAY = timedelta(seconds=1), timedelta(minutes=1), timedelta(hours=1), timedelta(days=1)
@@ -222,6 +224,22 @@ def test_batches_change_no_value():
         kit = TestKit(taxi(Merged, every=30 * MINUTE), seed=seed)
         kit.send_all(DRIVER, "ada", *[Fare(NOW)] * 3)
         assert [each[3] for each in results(kit, DAY)] == [{"11": 1, "21": 1, "31": 1}] * 2
+
+
+def test_a_batch_reads_and_writes_a_value_once(monkeypatch):
+    kit, calls, spies = TestKit(taxi(), seed=1), [], {}
+    kit.send(DRIVER, "ada", Fare(NOW))
+    begin = WindowCall.__init__
+
+    def counting(call, bound, *rest):
+        for name in ("read_value", "write_value"):
+            monkeypatch.setattr(bound, name, spies.setdefault(name, Mock(wraps=getattr(bound, name))))
+        calls.append(call)
+        begin(call, bound, *rest)
+
+    monkeypatch.setattr(WindowCall, "__init__", counting)
+    kit.send_all(DRIVER, "ada", *[Fare(NOW)] * 40)
+    assert spies["read_value"].call_count == spies["write_value"].call_count == len(calls) < 30
 
 
 def test_forget_deletes_all_windows():
