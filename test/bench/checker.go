@@ -11,6 +11,7 @@ type checker struct {
 	work       *workload
 	seen       []bool
 	last       map[uint32]uint64 // id → highest seq so far, plus one
+	counts     map[uint32]int64  // id → outputs so far, if the keys are not the ids
 	outputs    int               // distinct inputs answered
 	duplicates int
 	partial    bool           // the run ended early, so that outputs may be missing
@@ -19,7 +20,7 @@ type checker struct {
 }
 
 func newChecker(w *workload) *checker {
-	return &checker{work: w, seen: make([]bool, len(w.ids)), last: map[uint32]uint64{}, wrong: map[string]int{}, example: map[string]string{}}
+	return &checker{work: w, seen: make([]bool, len(w.ids)), last: map[uint32]uint64{}, counts: map[uint32]int64{}, wrong: map[string]int{}, example: map[string]string{}}
 }
 
 // add checks one output. It is false when the output is no answer to any input.
@@ -44,8 +45,13 @@ func (c *checker) add(key, value []byte) (record.Parsed, bool) {
 	}
 	c.seen[p.Seq] = true
 	c.outputs++
-	if p.Count != c.work.rank[p.Seq] {
-		c.complain("wrong count", fmt.Sprintf("input %d of %s has count %d, want %d", p.Seq, key, p.Count, c.work.rank[p.Seq]))
+	want := c.work.rank[p.Seq]
+	if c.work.key != nil {
+		c.counts[id]++
+		want = c.counts[id]
+	}
+	if p.Count != want {
+		c.complain("wrong count", fmt.Sprintf("input %d of %s has count %d, want %d", p.Seq, key, p.Count, want))
 	}
 	if p.Seq < c.last[id] && !c.work.unordered {
 		c.complain("out of order", fmt.Sprintf("input %d of %s after input %d", p.Seq, key, c.last[id]-1))

@@ -218,7 +218,7 @@ func (f *fleet) tails() string {
 }
 
 // get asks the worker's admin server; status 0: it does not answer yet.
-func (f *fleet) get(ctx context.Context, w *worker, path string) (status int, body string) {
+func (*run) get(ctx context.Context, w *worker, path string) (status int, body string) {
 	if w.admin == "" {
 		w.admin = adminAddress(w.process.Log)
 	}

@@ -24,11 +24,13 @@ const (
 // pythonOptions are about the programs that run on this project's Python SDK and on Quix Streams.
 type pythonOptions struct {
 	PythonRecords int
+	ShapeRecords  int
 	Processes     []int
 }
 
 func (o *pythonOptions) add() {
 	flag.IntVar(&o.PythonRecords, "python-records", 400_000, "records of a backlog in the scenarios python-*; python-hot has twice as many")
+	flag.IntVar(&o.ShapeRecords, "shape-records", 300_000, "records of a backlog in python-shapes and go-shapes")
 	for n := 1; n <= min(runtime.NumCPU(), partitions); n *= 2 {
 		o.Processes = append(o.Processes, n)
 	}
@@ -40,8 +42,8 @@ func (o *pythonOptions) add() {
 }
 
 func (o *pythonOptions) check() error {
-	if o.PythonRecords < 4 {
-		return errors.New("--python-records must be at least 4")
+	if min(o.PythonRecords, o.ShapeRecords) < 4 {
+		return errors.New("--python-records and --shape-records must be at least 4")
 	}
 	return nil
 }

@@ -33,6 +33,9 @@ type result struct {
 	PerCall        float64 `json:"invocationsPerCall,omitempty"`
 	PeakRSSMiB     float64 `json:"peakRSSMiB,omitempty"`
 	FirstOutput    float64 `json:"firstOutputSeconds,omitempty"`
+	// A worker's successful calls and its commits in a whole run of a shape, divided by the inputs.
+	CallsPerRecord   float64 `json:"callsPerRecord,omitempty"`
+	CommitsPerRecord float64 `json:"commitsPerRecord,omitempty"`
 	// Others is the share of the machine's processors that went to programs outside the benchmark meanwhile.
 	Others  float64 `json:"othersShare,omitempty"`
 	Latency *spread `json:"latency,omitempty"`

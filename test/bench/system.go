@@ -128,7 +128,8 @@ func (s system) runs(q scenario) bool {
 	switch {
 	case strings.HasPrefix(q.Name, stepsPrefix):
 		return s.Name == "worker" || s.Name == "restate" || s.Name == dbos
-	case q.Name == besideBacklog || q.Name == pythonBesideBacklog:
+	case q.Name == besideBacklog || q.Name == pythonBesideBacklog,
+		strings.HasPrefix(q.Name, goShape), strings.HasPrefix(q.Name, pythonShape+"deadline"):
 		return s.Name == "worker" || s.Name == earlier
 	case q.Name == pythonWindow: // Earlier SDKs may lack windows.
 		return s.Name == "worker" || s.Name == quix

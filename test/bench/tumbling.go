@@ -14,7 +14,7 @@ import (
 
 const (
 	pythonWindow = pythonPrefix + "window"
-	// windowMillis is the size of a window in python/tumbling.py, and perWindow its number of payments.
+	// windowMillis is the usual size of a window, and perWindow its number of payments.
 	windowMillis, perWindow = 1000, 10
 	// warmRounds come before the backlog: a window with one payment, and the payment that closes it.
 	warmRounds = 2
@@ -23,6 +23,7 @@ const (
 // tumbling is a stream of payments. In each round, each id pays once.
 type tumbling struct {
 	ids, windows int
+	size         int64 // of a window, in milliseconds
 	begin        int64 // of the warm-up's window, in milliseconds
 }
 
@@ -31,12 +32,15 @@ func tumblingSum(o options) scenario {
 	title := fmt.Sprintf("Python sums the payments of %s ids in tumbling windows of %d records", plot.Thousands(o.IDs), perWindow)
 	return inPython(pythonWindow, title, "tumbling.py", drainView, func(ctx context.Context, l *lab, s system) (result, error) {
 		// Quix Streams gives its output the time of the window, which must be within the topic's retention.
-		t := tumbling{ids: o.IDs, windows: max(1, o.PythonRecords/o.IDs/perWindow), begin: time.Now().Add(-time.Hour).Unix() * 1000}
+		t := tumbling{ids: o.IDs, windows: max(1, o.PythonRecords/o.IDs/perWindow), size: windowMillis, begin: time.Now().Add(-time.Hour).Unix() * 1000}
 		inputs, warm := t.payments(), warmRounds*t.ids
-		j := job{scenario: pythonWindow, target: "window", work: t.sums(), filled: t.ids}
+		j := job{scenario: pythonWindow, target: t.target(), work: t.sums(), filled: t.ids}
 		return l.afterFill(ctx, s, j, inputs, warm, func(r *run) (result, error) { return r.measureWhole(ctx, len(inputs.ids)-warm) })
 	})
 }
+
+// target tells the programs the size of a window.
+func (t tumbling) target() string { return fmt.Sprint("window-", t.size) }
 
 // payment gives the time of an input since begin, and its amount. Quix Streams closes a window only
 // at its key's next record, so the warm-up and the backlog each end with a round of 0 cents.
@@ -46,9 +50,9 @@ func (t tumbling) payment(seq int) (millis, cents int64) {
 		cents = 0
 	}
 	if round < 0 {
-		return int64(round+warmRounds) * windowMillis, cents
+		return int64(round+warmRounds) * t.size, cents
 	}
-	return warmRounds*windowMillis + int64(round)*windowMillis/perWindow, cents
+	return warmRounds*t.size + int64(round)*t.size/perWindow, cents
 }
 
 func (t tumbling) inputs() int { return (warmRounds + t.windows*perWindow + 1) * t.ids }
@@ -80,7 +84,7 @@ func (t tumbling) sums() *workload {
 		if cents == 0 {
 			continue
 		}
-		start := t.begin + millis - millis%windowMillis
+		start := t.begin + millis - millis%t.size
 		if _, known := first[start]; !known {
 			first[start] = len(first) * t.ids
 		}
@@ -90,7 +94,7 @@ func (t tumbling) sums() *workload {
 		var sum struct{ Start, End, Cents int64 }
 		err := json.Unmarshal(value, &sum)
 		seq, known := first[sum.Start]
-		if err != nil || !known || sum.End != sum.Start+windowMillis {
+		if err != nil || !known || sum.End != sum.Start+t.size {
 			return record.Parsed{}, fmt.Errorf("%q is the sum of no window with payments", value)
 		}
 		id, err := strconv.Atoi(strings.TrimPrefix(string(key), "id-"))

@@ -10,7 +10,7 @@ func TestEachWindowNeedsItsWholeSumInAnyOrder(t *testing.T) {
 		key   string
 		start int64
 	}
-	stream, sums := tumbling{ids: 7, windows: 3, begin: 5000}, map[bucket]int64{}
+	stream, sums := tumbling{ids: 7, windows: 3, size: 1000, begin: 5000}, map[bucket]int64{}
 	eachInput(t, stream.payments(), func(key string, p struct{ Time, Cents int64 }) { sums[bucket{key, p.Time / 1000 * 1000}] += p.Cents })
 	for _, lost := range []int64{0, 1} {
 		sums[bucket{"id-3", 8000}] -= lost

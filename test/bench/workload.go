@@ -25,6 +25,11 @@ type workload struct {
 	unordered bool
 	// value makes the values of a backlog; nil: they are those of record.New.
 	value func(seq uint64) ([]byte, error)
+	// key makes the keys of a backlog; nil: they are the ids. With other keys, the inputs of an id
+	// lie in several partitions, and may get its counts in any order.
+	key func(seq int) []byte
+	// timestamp makes the timestamps of a backlog; nil: they are the clock's.
+	timestamp func(seq int) time.Time
 	// parse says which input an output answers; nil: record.Parse reads that from its value.
 	parse func(key, value []byte) (record.Parsed, error)
 }
@@ -104,6 +109,12 @@ func (w *workload) produce(ctx context.Context, cl *kgo.Client, topic string, fr
 	now := time.Now()
 	for seq := from; seq < to && ctx.Err() == nil; seq++ {
 		input := w.record(topic, seq, now)
+		if w.key != nil {
+			input.Key = w.key(seq)
+		}
+		if w.timestamp != nil {
+			input.Timestamp = w.timestamp(seq)
+		}
 		if w.value != nil {
 			var err error
 			if input.Value, err = w.value(uint64(seq)); err != nil {

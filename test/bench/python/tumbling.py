@@ -1,4 +1,4 @@
-"""The sum of each id's payments in each second. peers/quix/programs.py has the same program on Quix Streams."""
+"""The sum of each id's payments in each window. peers/quix/programs.py has the same program on Quix Streams."""
 
 import os
 from dataclasses import dataclass
@@ -7,8 +7,9 @@ from datetime import UTC, datetime, timedelta
 import statefun_kafka as sf
 
 INPUT, OUTPUT = os.environ["BENCH_IN"], os.environ["BENCH_OUT"]
+SIZE = timedelta(milliseconds=int(os.environ["BENCH_TARGET"].removeprefix("window-")))
 
-app = sf.App("bench")
+app = sf.App("bench", backlog_order="time") if os.environ["BENCH_SCENARIO"].endswith("-time") else sf.App("bench")
 
 
 @dataclass
@@ -29,7 +30,7 @@ def time_of(payment: Payment) -> datetime:
     return datetime.fromtimestamp(payment.time / 1000, UTC)
 
 
-@app.window(topic=INPUT, size=timedelta(seconds=1), grace=timedelta(0), time=time_of)
+@app.window(topic=INPUT, size=SIZE, grace=timedelta(0), time=time_of)
 async def sums(ctx: sf.Context, window: sf.Window[Sum]) -> None:
     if window.value.cents:  # A payment of 0 only serves to close a window of Quix Streams.
         start, end = int(window.start.timestamp()) * 1000, int(window.end.timestamp()) * 1000

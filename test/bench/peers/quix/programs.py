@@ -39,11 +39,16 @@ def run(number: int) -> None:
         loglevel="WARNING",
     )
     source, target = os.environ["BENCH_IN"], os.environ["BENCH_TARGET"]
-    if target == "window":
+    if target.startswith("window-"):
+        size = int(target.removeprefix("window-"))
         payments = app.dataframe(app.topic(source, timestamp_extractor=lambda payment, *_: payment["time"]))
-        rows = payments.tumbling_window(1000).agg(cents=Sum("cents")).final().filter(lambda window: window["cents"] > 0)
+        rows = payments.tumbling_window(size).agg(cents=Sum("cents")).final().filter(lambda window: window["cents"] > 0)
+    elif target == "stateless":
+        rows = app.dataframe(app.topic(source)).apply(lambda order: {"seq": order["seq"], "count": 1, "cents": order["cents"]})
+    elif target in ("field", "chain"):
+        rows = app.dataframe(app.topic(source)).group_by("customer").apply(totals, stateful=True)
     else:
-        rows = app.dataframe(app.topic(source)).apply(totals if target == "totals" else deduplicated, stateful=True)
+        rows = app.dataframe(app.topic(source)).apply(deduplicated if target in ("map", "prefetch") else totals, stateful=True)
     rows.to_topic(app.topic(os.environ["BENCH_OUT"]))
     app.run()
 
