@@ -32,7 +32,7 @@ type SenderConfig struct {
 	Partitions int32
 	// Collect adds a record of a partition to the next transaction.
 	Collect func(from int32, r *kgo.Record)
-	// HeldBack reports whether records of this worker wait because the topic refuses them. Messages that went straight into a task would
+	// HeldBack reports whether records for the topic wait in a partition of this worker. Messages that went straight into a task would
 	// overtake them.
 	HeldBack func() bool
 	// Ends asks the cluster for the ends of partitions of the topic.
@@ -222,7 +222,7 @@ func (s *Sender) Cut(now time.Time) (begun Switches) {
 			s.Left.Inc()
 		}
 	}
-	if !s.MaySwitch() { // AFTER what was held is written: the topic may refuse it
+	if !s.MaySwitch() { // AFTER what was held is written: it may be held back
 		return nil
 	}
 	for to, r := range s.receivers {

@@ -14,7 +14,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
 
-// This file adds mailbox records and dead letters to the next transaction, or holds them back in the outbox while their topic refuses them.
+// This file adds mailbox records and dead letters to the next transaction, or holds them back in the outbox.
 
 // mail writes the records of the mailbox topic: messages whose receiver may be on another worker. Only the loop adds records.
 type mail struct {
@@ -25,11 +25,11 @@ type mail struct {
 	log        *slog.Logger
 }
 
-// addRecord adds a message from a partition to the next transaction. The message is held back in the outbox while the topic refuses records, and also while
-// earlier messages of the partition are held back, which keeps their order.
+// addRecord adds a message from a partition to the next transaction. If an older worker has left messages in the partition's outbox, the
+// message goes behind them, which keeps their order.
 func (m *mail) addRecord(from int32, r *kgo.Record) {
 	p := m.partitions[from]
-	if p == nil || !m.held.Holds() && !p.outbox.Has(m.held.Name) {
+	if p == nil || !p.outbox.Has(m.held.Name) {
 		m.next.addRecord(r)
 		return
 	}

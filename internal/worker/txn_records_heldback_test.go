@@ -20,10 +20,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
-	"github.com/statefun-kafka/statefun-kafka/internal/worker/commit"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/heldback"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
-	"github.com/statefun-kafka/statefun-kafka/internal/worker/recorder"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
@@ -287,33 +285,6 @@ func TestAMessageOfANewerVersionIsReleasedAsItIs(t *testing.T) {
 	}
 }
 
-// Faults that pass are no reason to hold messages back, however many there are while a worker lives.
-func TestFaultsThatPassHoldNoMessagesBack(t *testing.T) {
-	virtual.Test(t, testFaultsThatPassHoldNoMessagesBack)
-}
-
-func testFaultsThatPassHoldNoMessagesBack(t *testing.T) {
-	l := newLab(t, setting{}, echo)
-	l.up()
-	l.settled()
-	message := &kgo.Record{Topic: "app-mailbox"}
-	l.loop(func(w *runningWorker) {
-		for range 2 * heldback.MaxFailures {
-			w.held.Refused(message, nil, kerr.UnknownServerError)
-			if w.held.Mail.Holds() {
-				t.Error("messages are held back")
-			}
-			w.committed(&cutTransaction{Transaction: commit.Transaction{Records: []*kgo.Record{message}, Recorded: &recorder.Pages{}}, ended: make(chan struct{})}, 0)
-		}
-		for range heldback.MaxFailures {
-			w.held.Refused(message, nil, kerr.UnknownServerError)
-		}
-		if !w.held.Mail.Holds() {
-			t.Error("messages are not held back after as many faults in a row")
-		}
-	})
-}
-
 // isLaidOut fails when the next worker would take rows that are held back for those of an earlier number of partitions.
 func (l *lab) isLaidOut() {
 	l.t.Helper()
@@ -347,46 +318,6 @@ func testAnAuditTopicThatDoesNotAnswerHoldsUpOneTransaction(t *testing.T) {
 
 // ownsOne reports whether a worker runs one partition.
 func (l *lab) ownsOne() bool { return l.owns(0) || l.owns(1) }
-
-// The right to write to the mailbox topic is taken away. Messages to the other worker wait, and come in their order; all else goes on.
-func TestAMailboxTopicThatMayNotBeWrittenHoldsUpOnlyMessagesToOthers(t *testing.T) {
-	virtual.Test(t, testAMailboxTopicThatMayNotBeWrittenHoldsUpOnlyMessagesToOthers)
-}
-
-func testAMailboxTopicThatMayNotBeWrittenHoldsUpOnlyMessagesToOthers(t *testing.T) {
-	here, there := idIn(0, 2, 0), idIn(1, 2, 0)
-	l := newLab(t, setting{}, func(ctx context.Context, call *callOf, r *reply) error {
-		if call.target.ID == here {
-			for _, a := range call.arguments {
-				r.send(functionAt(there), string(a))
-			}
-		}
-		return echo(ctx, call, r)
-	})
-	l.up()
-	other := l.beside("w2")
-	other.up()
-	l.until("each has a partition", func() bool { return l.ownsOne() && other.ownsOne() })
-	for _, one := range []*lab{l, other} {
-		one.settled()
-	}
-	denied := l.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: "app-mailbox", Err: kerr.TopicAuthorizationFailed, Count: -1})
-	var first, second []string
-	for i := range 20 {
-		l.put("in", 0, here, fmt.Sprint("r", i))
-		first, second = append(first, fmt.Sprint(i+1, ":r", i)), append(second, fmt.Sprint(i+1, ":r", i))
-	}
-	l.expect(here, first...)
-	if got := l.outputs()[there]; len(got) > 0 {
-		t.Errorf("the other worker has got %v", got)
-	}
-	l.isLaidOut()
-	denied.Remove()
-	l.loop(func(w *runningWorker) { w.held.Retry("app-mailbox") }) // as after the time for which it is not tried again
-	other.loop(func(w *runningWorker) { w.held.Retry("app-mailbox") })
-	l.put("in", 0, here, "last")
-	l.expect(there, append(second, "21:last")...)
-}
 
 // The mailbox topic takes less than it did, whether the cluster tells so or not. Only who sends more waits.
 func TestAMailboxTopicThatTakesLessHoldsUpOnlyWhoSendsMore(t *testing.T) {

@@ -120,9 +120,10 @@ func (d *deadlines) check(ctx context.Context, a audit.Application, f *figures) 
 	if err := r.cluster.persist(ctx, func(ctx context.Context) error { return a.Read(ctx, r.topic(timed.Results), d.Add) }); err != nil {
 		return err
 	}
-	d.MailboxRefused = r.fleet.countLines(`continues","held_back":"messages between functions"`) > 0
+	mayBeOlder := r.options.Earlier != "" || r.options.Worker != ""
+	d.MailboxRefused = mayBeOlder && r.fleet.countLines(`continues","held_back":"messages between functions"`) > 0
 	if d.MailboxRefused {
-		r.note("the mailbox topic has refused messages, so timers may have overtaken records of other partitions")
+		r.note("an older worker has held messages back, so timers may have overtaken records of other partitions")
 	}
 	report := d.Check()
 	for _, finding := range slices.Concat(report.Wrong, report.Unproven) {

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
+	"github.com/statefun-kafka/statefun-kafka/internal/backoff/retried"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
@@ -42,6 +43,7 @@ type Config struct {
 	HeldBack *heldback.Set // is told when one of the application's own topics refuses records
 	Timeout  time.Duration // bounds the Kafka transaction
 	Log      *slog.Logger
+	Retries  retried.Reporter
 
 	Phases          *prometheus.HistogramVec // measures the duration of each phase
 	UnknownOutcomes prometheus.Counter       // counts the transactions whose outcome had to be looked up
@@ -59,6 +61,8 @@ type Committer struct {
 	slot  int          // the index of the sender that was used last
 	spare []kgo.Record // empty memory for the records of rows, to which no client refers
 	jobs  chan func()
+
+	mailboxRefuses bool // it has accepted no message since it refused one
 }
 
 // New returns a Committer that uses the open senders.

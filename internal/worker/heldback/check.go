@@ -23,9 +23,9 @@ const (
 	retryRefusedAfter = 30 * time.Second
 	// retryAuditAfter is that pause for the audit topic. It is shorter because operators wait for an answer, and nothing else goes to that topic.
 	retryAuditAfter = 5 * time.Second
-	// MaxFailures is how many transactions in a row may fail on one topic, for a reason that may be transient, before its records are held back.
-	MaxFailures = 3
-	// maxSizeFailures replaces MaxFailures for a record that is too large: if the cluster does not tell its limit, each attempt tries a smaller one.
+	// maxFailures is how many transactions in a row may fail on one topic, for a reason that may be transient, before its records are held back.
+	maxFailures = 3
+	// maxSizeFailures replaces maxFailures for a record that is too large: if the cluster does not tell its limit, each attempt tries a smaller one.
 	maxSizeFailures = 12
 	// replicaCheckTimeout bounds the request that finds out whether a topic has enough replicas in sync.
 	replicaCheckTimeout = 5 * time.Second
@@ -59,7 +59,7 @@ func (c *checker) refused(r *kgo.Record, err error) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.failures[r.Topic]++
-	why, most := egress.Explain(r.Topic, err), MaxFailures
+	why, most := egress.Explain(r.Topic, err), maxFailures
 	tooLarge := why != nil && why.Reason == egress.TooLarge
 	if tooLarge {
 		most = maxSizeFailures

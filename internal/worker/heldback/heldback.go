@@ -1,6 +1,6 @@
 // Package heldback holds back the records that the application's own topics refuse, until the topics accept them again.
 //
-// Dead letters, messages for the mailbox and audit records are in one transaction with the effects of all functions. If the worker wrote a
+// Dead letters and audit records are in one transaction with the effects of all functions. If the worker wrote a
 // refused record again and again, no transaction would be committed any more. So the record goes through these stages:
 //
 //	refused    the transaction is aborted once, and the Set notes the refusal                          commit
@@ -10,6 +10,9 @@
 //
 // The row is in the changelog, so no message is done before its outcome is committed, and each record is written once. An audit record is not
 // held back: the operator's change is refused instead.
+//
+// A message that the mailbox refuses is not held back either: timers wait only for what is in a topic, and would overtake it. Its transaction
+// is aborted. Workers up to 0.7.0 did hold such messages back, and their rows are still checked and released.
 //
 // Any goroutine may use the types of this package, but only the loop may call a method that takes an outbox.Partition.
 package heldback
@@ -31,7 +34,7 @@ import (
 
 // Set has everything that is held back for one worker.
 type Set struct {
-	// Mail holds messages for the mailbox topic.
+	// Mail has the messages for the mailbox topic that an older worker has held back, and those that must stay behind them.
 	Mail *Queue
 	// Keyed and Keyless hold dead letters with and without a key. They are separate because a compacted topic refuses only those without.
 	Keyed, Keyless *Queue
@@ -59,15 +62,11 @@ func New(application string, plan *topics.Plan, admin *kgo.Client, asks *cluster
 }
 
 // Refused notes that a broker has refused the record r. Letters are the dead letters of the same transaction. Records of other topics than the
-// mailbox, the dead-letter topic and the audit topic are ignored.
+// dead-letter topic and the audit topic are ignored.
 func (s *Set) Refused(r *kgo.Record, letters []*kgo.Record, err error) {
 	switch r.Topic {
 	case s.Keyed.Topic.Name:
 		s.letterRefused(r, letters, err)
-	case s.Mail.Topic.Name:
-		if s.checker.refused(r, err) {
-			s.Mail.hold(err)
-		}
 	case s.Audit.topic.Name:
 		s.Audit.checker.refused(r, err) // the next change is refused before it can abort a transaction
 	}
@@ -121,7 +120,7 @@ func (s *Set) Committed(records, letters []*kgo.Record) {
 	}
 }
 
-// Retry forgets that the mailbox or the dead-letter topic has refused records, so that a test need not wait for the next attempt.
+// Retry forgets that a topic has refused records, so that a test need not wait for the next attempt.
 func (s *Set) Retry(topic string) { s.checker.catalog.Forget(topic) }
 
 // Status tells operators which records are held back in the outbox of one partition.

@@ -90,17 +90,17 @@ func (l *lab) deliver(q *Queue, r *kgo.Record) (err error) {
 }
 
 func TestRecordsAreHeldBackOnceARefusalIsLikelyToLast(t *testing.T) {
-	for err, failures := range map[*kerr.Error]int{kerr.TopicAuthorizationFailed: 1, kerr.UnknownServerError: MaxFailures, kerr.MessageTooLarge: maxSizeFailures} {
+	for err, failures := range map[*kerr.Error]int{kerr.TopicAuthorizationFailed: 1, kerr.UnknownServerError: maxFailures, kerr.MessageTooLarge: maxSizeFailures} {
 		virtual.Subtest(t, err.Message, func(t *testing.T) {
 			l := newLab(t)
 			for range 2 { // a commit begins the count anew
 				for range failures {
 					l.holding()
-					l.Refused(mail, nil, err)
+					l.Refused(keyed, nil, err)
 				}
-				l.Committed([]*kgo.Record{keyed}, []*kgo.Record{keyed})
-				l.holding(l.Mail)
 				l.Committed([]*kgo.Record{mail}, nil)
+				l.holding(l.Keyed, l.Keyless)
+				l.Committed([]*kgo.Record{keyless}, []*kgo.Record{keyless})
 			}
 		})
 	}
@@ -110,7 +110,8 @@ func TestErrorsOfTheProducerAndOfOtherTopicsHoldNothingBack(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		l := newLab(t)
 		for range maxSizeFailures {
-			l.Refused(mail, nil, kerr.ProducerFenced)
+			l.Refused(mail, nil, kerr.TopicAuthorizationFailed)
+			l.Refused(keyed, nil, kerr.ProducerFenced)
 			l.Refused(keyed, nil, context.Canceled)
 			l.Refused(&kgo.Record{Topic: "out"}, nil, kerr.TopicAuthorizationFailed)
 		}
@@ -195,7 +196,7 @@ func TestAHeldBackRecordLiesInThePartitionOfItsSenderAndIsShown(t *testing.T) {
 		l, written := newLab(t), &rows{}
 		box, err := outbox.New(outbox.Needs{}).Open(t.Context(), 1, outbox.Source{Store: written, Rows: written, Running: func() bool { return true }})
 		must(t, err)
-		l.Refused(mail, nil, kerr.TopicAuthorizationFailed)
+		l.Mail.hold(kerr.TopicAuthorizationFailed)
 		for i := range 20 {
 			id := strings.Repeat("x", maxSenderBytes-10+i)
 			l.Mail.Put(1, box, id, nil)

@@ -46,7 +46,7 @@ type Queue struct {
 // refusal says why a topic accepts no records, and what an operator can do about it.
 type refusal struct{ why, advice string }
 
-// Holds reports whether new records must be given to Put instead of the topic.
+// Holds reports whether the topic is believed to refuse the records. New dead letters must then be given to Put.
 func (q *Queue) Holds() bool { return q.refusal.Load() != nil }
 
 // Partitions returns how many partitions the topic had at the last check, or 0 if there was no check since the start.
@@ -62,7 +62,7 @@ func (q *Queue) Put(partition int32, box *outbox.Partition, id string, payload [
 	box.Put(time.Now(), id, q.Name, payload)
 }
 
-// hold makes new records wait, because the topic has refused one with err.
+// hold notes that the topic refuses the records with err.
 func (q *Queue) hold(err error) {
 	now := refusal{err.Error(), q.advice(err)}
 	if q.refusal.Swap(&now) == nil {

@@ -23,7 +23,7 @@ const fewestProven = 3
 type Checker struct {
 	// WholeApplication says that timers wait for the records of all functions. Only then must a relayed payment come before its timer.
 	WholeApplication bool
-	// MailboxRefused says that a worker has held messages back because the mailbox topic refused
+	// MailboxRefused says that an older worker has held messages back because the mailbox topic refused
 	// them. Timers do not wait for those, so only records that stay in their partition must come first.
 	MailboxRefused bool
 
