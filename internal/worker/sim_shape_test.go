@@ -36,6 +36,7 @@ type shape struct {
 	timed    bool // there are deadlines and windows
 	whole    bool // timers wait for the records of all functions
 	ordered  bool // backlogOrder: time, with a timeline and random programs
+	outages  bool // the mailbox refuses, and a disk hangs
 	maps     bool // functions make random operations on maps
 }
 
@@ -51,6 +52,7 @@ func shapeOf(seed uint64) shape {
 	s.timed = !s.ticks && seed%5 < 3
 	s.whole = s.timed && seed%5 == 0
 	s.ordered = !s.ticks && !s.timed && seed > 40 // the planted bugs are found with earlier seeds
+	s.outages = s.timed && seed > 40
 
 	// The planted bugs of timers need the calm of the first two seeds, and ordered worlds are slow already.
 	s.maps = (!s.timed || s.rebuilt && seed > 2) && (!s.ordered || seed%2 == 1)
@@ -132,6 +134,9 @@ func (s shape) String() string {
 	}
 	if s.ordered {
 		also = append(also, "in the order of time")
+	}
+	if s.outages {
+		also = append(also, "a refusing mailbox and a hung disk")
 	}
 	if s.maps {
 		also = append(also, "maps")

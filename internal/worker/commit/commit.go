@@ -35,9 +35,15 @@ var (
 	ErrStore = errors.New("apply to the state folder")
 )
 
+// Store is the state.Store that gets the committed rows.
+type Store interface {
+	Position(partition int32) (at state.Position, known bool, err error)
+	Apply(changes []state.Change) error
+}
+
 // Config is everything that a Committer knows of the worker. The committer calls the two functions on its own goroutine.
 type Config struct {
-	Store    *state.Store
+	Store    Store
 	StateDir string // the folder of Store, for error messages
 	Group    *cluster.Group
 	HeldBack *heldback.Set // is told when one of the application's own topics refuses records

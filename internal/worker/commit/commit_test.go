@@ -116,7 +116,7 @@ func (l *lab) commit(tx *Transaction, want error) {
 // has checks which transactions the store and the group have seen last.
 func (l *lab) has(stored, offset byte) {
 	l.t.Helper()
-	row, err := l.Store.Get(0, key)
+	row, err := l.Store.(*state.Store).Get(0, key)
 	must(l.t, err)
 	in := module.TopicPartition{Topic: "in"}
 	offsets, err := l.Group.Offsets(l.t.Context(), []module.TopicPartition{in})
