@@ -56,6 +56,7 @@ func TestAMessageBecomesARecord(t *testing.T) {
 		{
 			"headers that tell where another record lies are left out",
 			[][]byte{topic, header(string(field(1, "statefun.kafka/topic")), string(field(2, "in")), present), header(string(field(1, "a")), string(field(2, "1")), present),
+				header(string(field(1, "statefun.kafka/schema")), string(field(2, "Paid")), present),
 				header(string(field(1, "statefun.kafka/partition")), string(field(2, "3")), present), header(string(field(1, "statefun.kafka/offset")), string(field(2, "41")), present)},
 			&kgo.Record{Topic: "greetings", Value: []byte{}, Headers: []kgo.RecordHeader{{Key: "a", Value: []byte("1")}}},
 		},

@@ -108,6 +108,48 @@ func TestHeadersCountForTheSizeOfTheMessage(t *testing.T) {
 	}
 }
 
+func TestTheNameOfASchemaTravelsBesideTheUnchangedTypeAndValue(t *testing.T) {
+	const (
+		avro = `{"type":"record","name":"shop.Refunded","fields":[{"name":"id","type":"int"}]}`
+		json = `{"title":"shop.Refunded","properties":{"id":{}},"required":["id"]}`
+	)
+	for name, c := range map[string]struct {
+		format             schemas.Format
+		schema, data, want string
+	}{
+		"Avro":         {schemas.Avro, avro, "\x0e", "Refunded"},
+		"a union":      {schemas.Avro, `[{"type":"record","name":"Paid","fields":[]},` + avro + `]`, "\x02\x0e", "Refunded"},
+		"Protobuf":     {schemas.Protobuf, `syntax = "proto3"; package shop; message Paid {} message Refunded { int32 id = 1; }`, "\x02\x02\x08\x07", "Refunded"},
+		"JSON Schema":  {schemas.JSON, json, `{"id":7}`, "Refunded"},
+		"oneOf":        {schemas.JSON, `{"title":"Event","oneOf":[{"title":"Paid","required":["cents"]},` + json + `]}`, `{"id":7}`, "Refunded"},
+		"without name": {schemas.JSON, `{}`, `{"id":7}`, ""},
+	} {
+		for _, id := range []module.RecordPart{{}, {Field: "id"}} {
+			d := decoderFor(module.IngressTopic{ValueType: "shop/Paid", ForwardHeaders: true, ID: id, Format: module.Format{Value: module.ValueRegistry}})
+			d.UseSchemas(oneSchema{c.format, c.schema})
+			r := record([]byte("7"), []byte(prefixed(1, c.data)))
+			r.Headers = []kgo.RecordHeader{{Key: protocol.SchemaNameKey, Value: []byte("Forged")}}
+			if got := outcome(t, d, r); got != `7 shop/Paid {"id":7}` {
+				t.Fatalf("%s: the message is %s", name, got)
+			}
+			messages, _ := d.Decode(r)
+			_, argument, _ := protocol.ParseInvocation(messages[0].Invocation)
+			if got := protocol.MetadataValue(argument, protocol.SchemaNameKey); string(got) != c.want {
+				t.Errorf("%s: the schema is named %q, want %q", name, got, c.want)
+			}
+		}
+	}
+}
+
+type oneSchema struct {
+	format schemas.Format
+	text   string
+}
+
+func (s oneSchema) Schema(schemas.ID) (*schemas.Schema, error) {
+	return schemas.Parse(s.format, s.text, nil)
+}
+
 func TestARecordGoesOnWithoutAKeyWhoseSchemaIsRefused(t *testing.T) {
 	d := decoderFor(module.IngressTopic{ForwardHeaders: true, ID: module.RecordPart{Field: "id"}, Format: module.Format{Key: module.KeyRegistry}})
 	d.UseSchemas(shop)
@@ -122,7 +164,7 @@ func TestARecordGoesOnWithoutAKeyWhoseSchemaIsRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, argument, _ := protocol.ParseInvocation(messages[0].Invocation)
-		if headers, _ := protocol.Metadata(argument); !reflect.DeepEqual(headers, append(metadata(keyed(schema), 1), want)) {
+		if headers, _ := protocol.Metadata(argument); !reflect.DeepEqual(headers, append(metadata(keyed(schema), "", 1), want)) {
 			t.Errorf("schema %d gives the headers %q", schema, headers)
 		}
 	}

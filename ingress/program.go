@@ -40,7 +40,7 @@ var passages = sync.Pool{New: func() any {
 
 // called appends an envelope for each message that the program makes of a record.
 func (d *Decoder) called(dst []protocol.Envelope, r *kgo.Record) ([]protocol.Envelope, error) {
-	carried, err := d.carried(r)
+	carried, err := d.carried(r, "")
 	if err != nil {
 		return dst, err
 	}

@@ -116,11 +116,14 @@ func keepText(buffer *[]byte) {
 func (d *Decoder) withSchema(envelopes []protocol.Envelope, r *kgo.Record, wanted string, doc *document) error {
 	buffer := texts.Get().(*[]byte)
 	defer keepText(buffer)
+	if doc == nil {
+		doc = new(document)
+	}
 	typename, value, err := d.schemaValue(r, wanted, doc, buffer)
 	if err != nil {
 		return d.undecodable(r, "its value cannot become a "+wanted, err)
 	}
-	return d.complete(envelopes, r, typename, value)
+	return d.complete(envelopes, r, typename, doc.name, value)
 }
 
 // schemaDocument decodes the key or the value of a record into the buffer.
@@ -157,16 +160,15 @@ func (d *Decoder) protobufValue(r *kgo.Record, wanted string) (typename string, 
 }
 
 // schemaValue gives the type and the bytes of a record's message. They may be a view of the buffer, of the document or of the record.
+// If it has to decode the value, it does so into doc.
 func (d *Decoder) schemaValue(r *kgo.Record, typename string, doc *document, buffer *[]byte) (_ string, value []byte, err error) {
 	if wanted, is := strings.CutPrefix(typename, module.ProtobufTypes); is {
 		return d.protobufValue(r, wanted)
 	}
-	if doc == nil || doc.schema == nil {
-		decoded, err := d.schemaDocument(&d.values, r, r.Value, buffer)
-		if err != nil {
+	if doc.schema == nil {
+		if *doc, err = d.schemaDocument(&d.values, r, r.Value, buffer); err != nil {
 			return "", nil, err
 		}
-		doc = &decoded
 	}
 	s, name, value := doc.schema, doc.name, doc.json
 	d.advice.lookAtSchema(s)

@@ -72,6 +72,18 @@ func Metadata(b []byte) ([]KafkaHeader, error) {
 	return entries, nil
 }
 
+// MetadataValue returns the value of the first entry with a key, as a view of an encoded TypedValue.
+// It is nil if there is none that can be read.
+func MetadataValue(b []byte, key string) []byte {
+	entries, _ := Metadata(b)
+	for i := range entries {
+		if entries[i].Key == key {
+			return entries[i].Value
+		}
+	}
+	return nil
+}
+
 // WithoutMetadata is an encoded TypedValue without the entries of a key. It is b itself if there are none.
 func WithoutMetadata(b []byte, key string) []byte {
 	var kept []byte

@@ -9,6 +9,11 @@ const (
 	OffsetKey    = "statefun.kafka/offset"
 )
 
+// SchemaNameKey has the name that the registry's schema gives the value of the record, without its
+// namespace. An SDK may choose a class by it. The type name cannot say it, because released servers
+// refuse a type name that they do not know.
+const SchemaNameKey = "statefun.kafka/schema"
+
 // RecordKey has the key of the record, as the text that keyFormat makes of it. It is null if the
 // record has no key of that format. Where the key is the id, the header is left out to save its cost.
 const RecordKey = "statefun.kafka/key"

@@ -120,7 +120,7 @@ func kafkaRecord(m statefun.Message) (statefun.KafkaRecord, error) {
 	for _, h := range parsed.Headers {
 		switch h.Key {
 		case protocol.TopicKey, protocol.PartitionKey, protocol.OffsetKey, protocol.RecordKey, protocol.UnreadKey,
-			protocol.IDKey, protocol.SentKey, protocol.DueKey, protocol.MicrosKey:
+			protocol.SchemaNameKey, protocol.IDKey, protocol.SentKey, protocol.DueKey, protocol.MicrosKey:
 			// These headers describe the message that the function got.
 			continue
 		case protocol.TimestampKey:

@@ -20,9 +20,10 @@ from .classes import MAP_IS_NO_VALUE, declares_map, is_model
 from .defaults import filler
 from .invalid import REFUSALS
 from .json_fields import settings
-from .objects import TYPE, Record, named
+from .objects import TYPE, Record, folded, named
 from .shapes import Broken, Mode, Scalar, Shape
 from .shortcuts import Read, shortcuts
+from .tags import tag_fields, tags_of
 from .unions import Choice
 
 # After so many messages in a row that had to be rewritten, the shortcuts are tried only for one in so many.
@@ -171,5 +172,30 @@ def of_topic(usual: Reader, others: Iterable[Reader], *, by_keys: bool) -> Read:
         match = _FIRST_TYPE.match(data)
         found = named(readers, match[1].decode(errors="replace")) if match else fitting(data) if rivals else []
         return (readers[found[0]] if len(found) == 1 else usual).read(data)
+
+    return read
+
+
+def by_schema_name(readers: Iterable[Reader]) -> dict[bytes, Read]:
+    """What reads a record in place of of_topic, if its schema has the name of exactly one class."""
+    records = {each.shape: each for each in readers if isinstance(each.shape, Record)}
+    found = {label: named(records, label) for each in records for label in each.labels}
+    return {label.encode(): _of_schema(classes[0], records) for label, classes in found.items() if len(classes) == 1}
+
+
+def _of_schema(own: Record, readers: dict[Record, Reader]) -> Read:
+    """One schema may hold several classes, so a record that names another one by @type or by a tag is of that class."""
+    tags = {each: tags_of(each.cls) for each in readers}
+    rivals = {each: keys for each in readers if (keys := tag_fields([tags[own], tags[each]], least=2))}
+
+    def tagged(data: bytes) -> list[Record]:
+        value = _parse(data)
+        given = {folded(key): str(tag) for key, tag in value.items() if type(tag) in (str, int)} if type(value) is dict else {}
+        return [each for each, keys in rivals.items() if all(given.get(folded(key)) in tags[each][key] for key in keys)]
+
+    def read(data: bytes) -> Any:
+        match = _FIRST_TYPE.match(data)
+        found = (match and named(readers, match[1].decode(errors="replace"))) or (tagged(data) if rivals else [])
+        return readers[found[0] if len(found) == 1 else own].read(data)
 
     return read

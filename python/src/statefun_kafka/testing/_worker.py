@@ -153,7 +153,7 @@ class Worker:
         sender: Address | None,
         message_id: str | None = None,
         topic: str = DEFAULT_TOPIC,
-        key_header: bytes = b"",
+        added_headers: bytes = b"",
         written: datetime | None = None,
     ) -> None:
         """Queues a message. One without a sender and without an id of its own is a record."""
@@ -168,7 +168,7 @@ class Worker:
             message = Value(TOMBSTONE, b"null")
         if isinstance(message, official.Message):
             message = Value(message.typed_value.typename, message.typed_value.value)
-        value = self._app._encode(message) + (encode_headers(headers) if headers else b"") + key_header
+        value = self._app._encode(message) + (encode_headers(headers) if headers else b"") + added_headers
         with within("a worker refuses the message"):
             check_message(self._deployment, id, value)
         self._count += 1
