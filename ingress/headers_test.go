@@ -157,7 +157,8 @@ func TestARecordGoesOnWithoutAKeyWhoseSchemaIsRefused(t *testing.T) {
 	d.Advise(func(_, advice string) { said = append(said, advice) })
 	keyed := func(schema uint32) *kgo.Record { return record([]byte(prefixed(schema, "\x0a")), []byte(`{"id":7}`)) }
 	for schema, want := range map[uint32]protocol.KafkaHeader{
-		1: {Key: protocol.RecordKey, Value: []byte("5")}, 403: {Key: protocol.UnreadKey}, 404: {Key: protocol.RecordKey},
+		1: {Key: protocol.RecordKey, Value: []byte("5")}, 404: {Key: protocol.RecordKey},
+		403: {Key: protocol.UnreadKey, Value: []byte("\x12\x09names-key\x1a\x06" + prefixed(403, "\x0a"))},
 	} {
 		messages, err := d.Decode(keyed(schema))
 		if err != nil {

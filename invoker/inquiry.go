@@ -23,6 +23,16 @@ func isWithdrawn(q Inquiry, failure *Error) bool {
 	return can && owner.Withdraws(failure)
 }
 
+// A reviser is an Inquiry whose owner may have learned more of the messages since the last attempt.
+type reviser interface{ Revised(last []byte) []byte }
+
+func revised(q Inquiry, request []byte) []byte {
+	if owner, can := q.(reviser); can {
+		return owner.Revised(request)
+	}
+	return request
+}
+
 // inquiryTime is how long an inquiry may take, which needs no work of the function.
 const inquiryTime = 5 * time.Second
 

@@ -18,6 +18,6 @@ const SchemaNameKey = "statefun.kafka/schema"
 // record has no key of that format. Where the key is the id, the header is left out to save its cost.
 const RecordKey = "statefun.kafka/key"
 
-// UnreadKey takes the place of RecordKey if the registry does not give the schema of the key. Its value
-// is null. It tells an SDK that the id is not the key.
+// UnreadKey takes the place of RecordKey if the registry does not give the schema of the key. It tells
+// an SDK that the id is not the key. Its value is a RawKey, or null if an older worker has read the record.
 const UnreadKey = "statefun.kafka/unread-key"

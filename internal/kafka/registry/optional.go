@@ -1,6 +1,8 @@
 package registry
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -14,6 +16,32 @@ import (
 // firstSchemaLag replaces ReplicaLag if the keys of a topic have no schema so far. Then they are
 // probably of another format, and only look as if they began with an id.
 const firstSchemaLag = 5 * time.Second
+
+// lateKeyPatience is how long calls wait for one attempt. Their functions may not even read the key.
+const lateKeyPatience = 500 * time.Millisecond
+
+// LateKey decodes a key whose schema was refused when its record was read. The text is nil if the key
+// turns out not to have the registry's format. Unless the result is final, ask again later.
+func (c *Client) LateKey(ctx context.Context, subject string, key, header []byte) (text []byte, final bool) {
+	id, data, err := schemas.Split(key, header)
+	if err != nil {
+		return nil, true
+	}
+	id.Subject, id.Optional = subject, true
+	now := time.Now()
+	s, err := c.Lookup(id, now)
+	if p, is := errors.AsType[*Pending](err); is && p.Failure == nil && p.Await(ctx, lateKeyPatience) {
+		s, err = c.Lookup(id, now)
+	}
+	if err != nil {
+		return nil, !errors.Is(err, schemas.ErrPending) && !errors.Is(err, schemas.ErrRefused)
+	}
+	decoded, err := s.DecodeKey(data)
+	if err != nil {
+		return nil, true
+	}
+	return []byte(decoded), true
+}
 
 // A refusal is the answer of a registry that does not give an optional schema.
 type refusal struct {
