@@ -73,7 +73,7 @@ func (w Windows[M, V]) Function(name TypeName) Function {
 	if err := cmp.Or(w.checkDurations(), w.checkCode()); err != nil {
 		return Function{Type: name, States: []State{refusal{recentWindows, err}}, Invoke: func(*Context, Message) error { return err }}
 	}
-	f := &windowFunction[M, V]{Windows: w, skipsField: skipsField(reflect.TypeFor[V]())}
+	f := &windowFunction[M, V]{Windows: w, mayChange: mayChange(reflect.TypeFor[V]())}
 	invoke := f.invoke
 	f.code = reflect.ValueOf(invoke).Pointer()
 	f.store = newWindowStore(w.Keep, w.overlap(), f.keysOf)
@@ -125,13 +125,13 @@ func (w Windows[M, V]) checkCode() error {
 
 // checkStorable refuses a type with a part that JSON would drop or change between two messages.
 func checkStorable(t reflect.Type, seen map[reflect.Type]bool) error {
-	if encodesItself(t) {
-		return checkEmbedded(t)
-	}
 	if seen[t] {
 		return nil
 	}
 	seen[t] = true
+	if encodesItself(t) {
+		return checkEmbedded(t)
+	}
 	switch t.Kind() {
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
 		return checkStorable(t.Elem(), seen)

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"time"
 )
 
 // heldWindows stay decoded from one message of a batch to the next, so that a large value is read
@@ -71,7 +72,7 @@ func (f *windowFunction[M, V]) passOn(ctx *Context, held *heldWindows[V]) bool {
 	ctx.call.mu.Lock()
 	defer ctx.call.mu.Unlock()
 	w, next := ctx.call.work, ctx.turn+1
-	if f.skipsField || ctx.open() != nil || next == len(w.invocations) {
+	if f.mayChange || ctx.open() != nil || next == len(w.invocations) {
 		return false
 	}
 	if !f.Message.Is(w.invocations[next].message) || reflect.ValueOf(w.function.Invoke).Pointer() != f.code {
@@ -81,12 +82,16 @@ func (f *windowFunction[M, V]) passOn(ctx *Context, held *heldWindows[V]) bool {
 	return true
 }
 
-// skipsField reports whether a storable type has a field that JSON leaves out. Each message must
-// find that field empty, or the result would depend on the batches.
-func skipsField(t reflect.Type) bool {
+// mayChange reports whether a storable type has a field that JSON leaves out, or an encoding of its
+// own, which may round. Each message must find such a value as it is stored, or the result would
+// depend on the batches.
+func mayChange(t reflect.Type) bool {
 	parts := map[reflect.Type]bool{}
 	_ = checkStorable(t, parts)
 	for part := range parts {
+		if encodesItself(part) && part != reflect.TypeFor[time.Time]() {
+			return true
+		}
 		if part.Kind() != reflect.Struct {
 			continue
 		}

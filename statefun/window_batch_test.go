@@ -44,25 +44,12 @@ func publishedTips(h *statefuntest.Harness) (values []string) {
 	return values
 }
 
-// A codingCount counts its own decodes and encodes.
-type codingCount [3]int // messages, decodes, encodes
-
-func (c *codingCount) MarshalJSON() ([]byte, error) {
-	c[2]++
-	return json.Marshal([3]int(*c))
-}
-
-func (c *codingCount) UnmarshalJSON(data []byte) error {
-	err := json.Unmarshal(data, (*[3]int)(c))
-	c[1]++
-	return err
-}
-
+// Each decoding makes a new value.
 func TestABatchReadsAndWritesTheValueOfAWindowOnce(t *testing.T) {
 	const messages = 40
-	seen := map[*codingCount]bool{}
-	f := tipWindows(func(c *codingCount, _ hourlyTips) error {
-		c[0]++
+	seen := map[*int]bool{}
+	f := tipWindows(func(c *int, _ hourlyTips) error {
+		*c++
 		seen[c] = true
 		return nil
 	})
@@ -70,8 +57,7 @@ func TestABatchReadsAndWritesTheValueOfAWindowOnce(t *testing.T) {
 	h.SendAll(driverAda, slices.Repeat([]statefun.TypedValue{tipAt(5, 1)}, messages)...)
 	h.Advance(3 * time.Hour)
 	results, batches := publishedTips(h), len(seen)/2
-	// The first batch has nothing to decode, and the result has.
-	if want := fmt.Sprint(codingCount{messages, batches, batches}); batches > messages/2 || !slices.Equal(results, []string{want, want}) {
+	if want := fmt.Sprint(messages); batches > messages/2 || !slices.Equal(results, []string{want, want}) {
 		t.Errorf("got %v in %d batches, want twice %s in far fewer than %d", results, batches, want, messages)
 	}
 }
@@ -88,6 +74,11 @@ func mergeTips(sum *[]int, m hourlyTips) error {
 	}
 	return nil
 }
+
+// evenSum is rounded down when it is stored.
+type evenSum int
+
+func (s evenSum) MarshalJSON() ([]byte, error) { return json.Marshal(int(s) / 2 * 2) }
 
 func TestBatchesChangeNeitherStoredWindowsNorResults(t *testing.T) {
 	type bounds struct {
@@ -107,6 +98,10 @@ func TestBatchesChangeNeitherStoredWindowsNorResults(t *testing.T) {
 			_ = merging.Invoke(ctx, m)
 			return nil
 		}},
+		"an encoding that rounds": tipWindows(func(sum *evenSum, m hourlyTips) error {
+			*sum += evenSum(m.Cents[0])
+			return nil
+		}),
 		"a field that is not stored": tipWindows(func(v *withScratch, m hourlyTips) error {
 			v.Scratch += m.Cents[0]
 			v.Sum += v.Scratch

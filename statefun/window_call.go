@@ -18,7 +18,7 @@ type windowFunction[M, V any] struct {
 	store      *windowStore
 	namedReply sync.Once
 	code       uintptr // of the Invoke that Windows.Function returns
-	skipsField bool    // V has a field that is not stored
+	mayChange  bool    // V may not come back from JSON as it was
 }
 
 var (
