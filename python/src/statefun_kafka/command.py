@@ -227,7 +227,7 @@ def _check(arguments: list[str]) -> None:
     if given.output == "json":
         print(to_json({"runs": runs, "misfits": misfits, "groups": groups}).decode())
     else:
-        print(f"{table(groups) if groups else ''}Runs checked: {runs}. Of these, no version of the code fits {misfits}.")
+        print(f"{table(groups) if groups else ''}Runs checked: {runs}. Runs that fit no version of the code: {misfits}.")
     if given.strict and warnings:
         sys.exit("\n  ".join(["With --strict, these warnings fail the check:", *warnings]))
     sys.exit(1 if misfits else 0)
