@@ -68,6 +68,8 @@ func (q *quotes) answer(ctx context.Context, c *callOf, r *reply) error {
 		case "f due":
 			q.dueAt.Store(c.target.ID, time.Now())
 			r.send(named("bill", c.target.ID), "bill")
+		case "g ask":
+			r.send(named("quote", c.target.ID), "ask "+c.target.ID)
 		case "bill bill":
 			q.billedAt.Store(c.target.ID, time.Now())
 		case "quote ask":
@@ -152,6 +154,29 @@ func TestAReplierThatMakesLiveTimersLateIsNamed(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAReplierIsNamedAlsoBesideOneThatIsTimedOut(t *testing.T) {
+	inBothOrders(t, "", func(t *testing.T, order string) {
+		q := newQuotes(t, quotesModule(order, "test/quote, test/check, test/f")+timesOut("test/check"))
+		if q.lateness(q.ask("quote", 0)); !q.hasNote(control.NoteSlowReply, namesQuote) {
+			t.Error("status does not name test/quote")
+		}
+	})
+}
+
+// The quote forwards to test/f, which has declared nothing. Only the topic's reader times the quote out.
+func TestATimeoutLeavesTheDeadlineOfAnotherFunctionAsItIs(t *testing.T) {
+	inBothOrders(t, "", func(t *testing.T, order string) {
+		module := strings.Replace(shopModule(order), "targets: [test/g]", "targets: [test/g], reaches: [test/quote, test/f, test/g]", 1)
+		q := newQuotes(t, module+strings.Replace(timesOut("test/quote"), "test/f", "test/g", 1))
+		id, _ := q.ask("check", 0)
+		q.put("other", 0, id, "ask")
+		q.expect(id, "1:check", "2:reply", "3:reply", "4:due")
+		if !q.hasNote(control.NoteSlowReply, namesQuote) {
+			t.Error("status does not name test/quote")
+		}
+	})
 }
 
 func TestTheWaitForRepliesInABacklogIsNotReported(t *testing.T) {

@@ -110,7 +110,7 @@ func (g *Gate) settled(f *flow) int64 {
 }
 
 func (g *Gate) closesCycle(from, to protocol.TypeName) bool {
-	return slices.Contains(g.flows[g.Lane(to)].returning, g.Lane(from)) && !g.isSortedWay(from, to)
+	return slices.Contains(g.flows[g.Lane(to)].returning, g.Lane(from)) && !g.isForwardWay(from, to)
 }
 
 // age gives later times to the messages that no watermark sorts. Otherwise an exchange that goes on and
@@ -122,7 +122,7 @@ func (g *Gate) age(c *task.Call, messages []protocol.Envelope) {
 		own, returns := e.Target == c.Target, g.closesCycle(c.Target.Type, e.Target.Type)
 		wasLive := now-took-e.Time <= eventtime.Precision
 		switch {
-		case wasLive && (own || !returns && !g.isSortedWay(c.Target.Type, e.Target.Type)): // however long the call has taken
+		case wasLive && (own || !returns && !g.isForwardWay(c.Target.Type, e.Target.Type)): // however long the call has taken
 			e.Time = now
 		case c.Origin(0).Topic != "":
 		case own:

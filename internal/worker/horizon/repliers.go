@@ -32,8 +32,8 @@ type slowReplier struct {
 }
 
 func adviceOnReplies(w way) string {
-	return fmt.Sprintf("If they are timeouts, give %s times_out=[%q] and generate the module again; if they are deadlines, give it times_out=[]. "+
-		"In a module of your own, that is timesOut in a document statefun-kafka.v1/timers", w.to, w.from.String())
+	return fmt.Sprintf("If they need not wait, add %q to times_out=[…] of %s and generate the module again. If they must wait for all functions, "+
+		"write times_out=[]. In a module of your own, that is timesOut in a document statefun-kafka.v1/timers", w.from.String(), w.to)
 }
 
 func (list *slowRepliers) note(w way, waited time.Duration, now time.Time, log *slog.Logger) {
@@ -60,7 +60,7 @@ func (list slowRepliers) notes(now time.Time) (notes []control.Note) {
 		if !r.isOver(now) {
 			notes = append(notes, control.Note{
 				Kind: control.NoteSlowReply, What: fmt.Sprintf("timers of %s wait for %s", r.to, r.from), Since: r.since,
-				Why: fmt.Sprintf("it may reply, so they were up to %v late", r.longest.Round(time.Second)), Advice: adviceOnReplies(r.way),
+				Why: fmt.Sprintf("they were up to %v late, in case its messages lead to a reply", r.longest.Round(time.Second)), Advice: adviceOnReplies(r.way),
 			})
 		}
 	}
@@ -70,7 +70,7 @@ func (list slowRepliers) notes(now time.Time) (notes []control.Note) {
 // watchRepliers is called in each step of the loop.
 func (g *Gate) watchRepliers() {
 	for _, a := range g.askers {
-		if _, declared := g.timesOut[a.function]; declared || g.whole != nil {
+		if named, declared := g.timesOut[a.function]; declared && len(named) == 0 || g.whole != nil {
 			continue
 		}
 		// A wait that has begun with these tasks is the backlog of a stop or a failover.

@@ -132,18 +132,15 @@ func (g *topology) between(fn protocol.TypeName) (all []protocol.TypeName) {
 	return all
 }
 
-// repliersOf returns the other functions that lie behind a function, and that its timers wait for.
+// repliersOf returns the other functions for which the timers of a function wait, if it is in or behind
+// a cycle. A module does not say which of them really reply.
 func (g *topology) repliersOf(fn protocol.TypeName) (all []protocol.TypeName) {
 	for _, t := range g.topics {
-		switch {
-		case !t.leadsBackTo(fn):
-		case t.feeds(fn):
-			all = appendNew(all, t.reaches...)
-		default:
-			all = appendNew(all, t.reaches[slices.Index(t.reaches, fn):]...)
+		if g.reaches(t, fn) && slices.ContainsFunc(t.before(fn), g.getsMessagesBack) {
+			all = appendNew(all, g.awaitedOf(t.before(fn), fn)...)
 		}
 	}
-	return slices.DeleteFunc(g.awaitedOf(all, fn), func(other protocol.TypeName) bool { return other == fn })
+	return slices.DeleteFunc(all, func(other protocol.TypeName) bool { return other == fn })
 }
 
 // timesOutAcross returns a function whose timeouts would suffer if the messages of a topic were sorted
@@ -159,18 +156,15 @@ func (g *topology) timesOutAcross(t topic, from, to protocol.TypeName) (fn proto
 	return fn, false
 }
 
-// sortedWays returns the ways among the functions that a topic reaches, of which each may send to
-// those behind it. The ways between neighbours imply all others, unless timeouts leave some out.
-func (g *topology) sortedWays(t topic) (all []way) {
+// waysAmong returns the ways among the functions that a topic reaches, of which each may send to
+// those behind it. The ways between neighbours imply all others, until one of them is not sorted.
+func (g *topology) waysAmong(t topic) (all []way) {
 	broken := false
 	for i, to := range t.reaches {
 		for _, from := range slices.Backward(t.reaches[:i]) {
-			if _, unsorted := g.timesOutAcross(t, from, to); unsorted {
-				broken = true
-				continue
-			}
 			all = append(all, way{from: from, to: to})
-			if !broken {
+			_, unsorted := g.timesOutAcross(t, from, to)
+			if broken = broken || unsorted; !broken {
 				break
 			}
 		}
