@@ -24,6 +24,7 @@ const (
 	partWeb        = "web function "
 	partWebIngress = "HTTP ingress"
 	partSchedule   = "schedule "
+	partTimers     = "timers of "
 	partRegistry   = "schema registry "
 )
 
@@ -142,6 +143,9 @@ func (m *Module) listedParts() (parts map[string][]map[string]any, err error) {
 	for _, s := range m.Schedules {
 		add(partSchedule+s.ID.String(), s.print().Spec)
 	}
+	for _, t := range m.Timers {
+		add(partTimers+t.Function.String(), t.print().Spec)
+	}
 	for _, r := range m.Registries {
 		add(partRegistry+r.ID, map[string]any{"url": listedURLs(r.URLs)})
 	}
@@ -163,6 +167,11 @@ func sameSetting(key string, own, code any) bool {
 		return isNumber && own == string(printMemory(int64(size)))
 	case "cron":
 		return slices.Equal(strings.Fields(fmt.Sprint(own)), strings.Fields(fmt.Sprint(code)))
+	case "timesOut": // The module also has the functions behind those that the code names.
+		all, named := setOf(own), setOf(code)
+		had := len(all)
+		maps.Copy(all, named)
+		return len(all) == had && (len(named) > 0 || had == 0)
 	case "origins", "targets", "read":
 		return maps.Equal(setOf(own), setOf(code))
 	}

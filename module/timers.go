@@ -33,6 +33,7 @@ func readTimers(r *reader, o *object) {
 		r.report(t.Position, fmt.Sprintf("the timers of %s are declared twice, first at %s", t.Function, first.where()), "keep one document"+r.orOverride())
 	default:
 		r.declared.timers[t.Function] = t.Position
+		r.noteDeployed(partTimers+t.Function.String(), o)
 		r.module.Timers = append(r.module.Timers, t)
 	}
 }

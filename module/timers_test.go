@@ -29,3 +29,21 @@ func TestTimersThatWouldHaveNoEffectAreNamed(t *testing.T) {
 		order + docOf(kindApplication, "spec", "timersWaitFor: application"):      `own.yaml:3: timesOut of shop/order has no effect`,
 	})
 }
+
+func TestTimeoutsAreComparedWithTheCode(t *testing.T) {
+	m, err := besideGenerated(t, docOf(kindTimers, "spec", "function: shop/order, timesOut: [shop/quote, shop/supplier]"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for part, differences := range map[string]int{
+		`"timers of shop/order": {"timesOut": ["shop/quote"]}`:               0,
+		`"timers of shop/order": {"timesOut": ["shop/quote", "shop/check"]}`: 1,
+		`"timers of shop/order": {"timesOut": []}`:                           1,
+		`"timers of shop/cart": {"timesOut": ["shop/quote"]}`:                1,
+	} {
+		found, err := m.Differences(&Endpoint{Wiring: "same"}, []byte(`{"wiring": "same", "parts": {`+part+`}}`))
+		if err != nil || len(found) != differences {
+			t.Errorf("%s: got %q, %v", part, found, err)
+		}
+	}
+}

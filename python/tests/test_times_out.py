@@ -1,5 +1,7 @@
 """What times_out makes of the module."""
 
+import json
+
 import pytest
 
 import statefun_kafka as sf
@@ -49,8 +51,15 @@ def test_an_empty_list_keeps_the_wait():
     assert write(meant, Addresses()) == write(without, Addresses()) + added
 
 
-def test_the_old_module_still_fits_the_code():
-    assert listing(shop(["quote"])) == listing(shop(None))
+def test_a_server_lists_its_timeouts_but_still_takes_calls_under_the_old_module():
+    before, after = (json.loads(listing(shop(each))) for each in (None, ["quote"]))
+    before["parts"]["timers of t/order"] = {"timesOut": ["t/quote"]}
+    assert after == before
+
+
+def test_an_unknown_name_of_the_own_namespace_gets_a_warning(caplog):
+    timed_out(shop(["t/qoute", "bank/rate"]))
+    assert [each.getMessage().partition(",")[0] for each in caplog.records] == ["t/order times out t/qoute"]
 
 
 @pytest.mark.parametrize(
