@@ -80,6 +80,14 @@ def test_a_record_that_does_not_fit_the_named_class_is_no_other():
         received(Paid | Refunded, record("Refunded", cents=5))
 
 
+@pytest.mark.parametrize("named_first", [True, False])
+def test_keys_choose_with_a_warning_if_the_named_class_cannot_read_the_record(named_first, caplog):
+    sale = make_dataclass("Sale", [("cents", int), ("item", str)])
+    annotation = sale | Refunded if named_first else Refunded | sale
+    assert received(annotation, record("Sale", cents=5, reason="late")) == Refunded(5, "late")
+    assert "is read as Refunded by its keys" in caplog.text
+
+
 def test_keys_choose_if_no_class_has_the_name_or_the_worker_tells_none():
     assert received(Charged | Refunded, record("RefundV2", cents=5, reason="late")) == Refunded(5, "late")
     assert received(Charged | Refunded, record("ChargeV2", cents=5)) == Charged(5)

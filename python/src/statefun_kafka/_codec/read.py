@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import codecs
 import json
+import logging
 import re
 from collections.abc import Callable, Iterable
 from decimal import Decimal
@@ -183,10 +184,25 @@ def by_schema_name(readers: Iterable[Reader]) -> dict[bytes, Read]:
     return {label.encode(): _of_schema(classes[0], records) for label, classes in found.items() if len(classes) == 1}
 
 
+_READ_BY_KEYS = (
+    "a record lacks fields of %s, the class that its schema names, and is read as %s by its keys: "
+    "if that is wrong, give those fields defaults"
+)
+
+
+def _know_more(own: Record, classes: Iterable[Record], data: bytes) -> list[Record]:
+    """For a record that lacks fields of own: the classes that know the same of its keys and more, if possible with no field missing."""
+    keys = _keys(data)
+    plan = own.plan(keys)
+    found = [] if plan.complete else [each for each in classes if plan.known < each.plan(keys).known]
+    return [each for each in found if each.plan(keys).complete] or found
+
+
 def _of_schema(own: Record, readers: dict[Record, Reader]) -> Read:
     """One schema may hold several classes, so a record that names another one by @type or by a tag is of that class."""
     tags = {each: tags_of(each.cls) for each in readers}
     rivals = {each: keys for each in readers if (keys := tag_fields([tags[own], tags[each]], least=2))}
+    warned: set[Record] = set()
 
     def tagged(data: bytes) -> list[Record]:
         value = _parse(data)
@@ -196,6 +212,18 @@ def _of_schema(own: Record, readers: dict[Record, Reader]) -> Read:
     def read(data: bytes) -> Any:
         match = _FIRST_TYPE.match(data)
         found = (match and named(readers, match[1].decode(errors="replace"))) or (tagged(data) if rivals else [])
-        return readers[found[0] if len(found) == 1 else own].read(data)
+        if len(found) == 1:
+            return readers[found[0]].read(data)
+        try:
+            return readers[own].read(data)
+        except REFUSALS:
+            if len(found := _know_more(own, readers, data)) != 1:
+                raise
+        other = found[0]
+        message = readers[other].read(data)
+        if other not in warned:
+            warned.add(other)
+            logging.getLogger("statefun_kafka").warning(_READ_BY_KEYS, own.cls.__name__, other.cls.__name__)
+        return message
 
     return read
