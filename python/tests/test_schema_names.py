@@ -105,6 +105,30 @@ def test_a_tag_wins_in_a_schema_that_is_named_like_one_of_its_classes(key):
     assert received(Order | Cancelled, record("Order", **{key: "placed"}, cents=5)) == Order("placed", 5)
 
 
+@pytest.mark.parametrize(
+    ("annotation", "value", "expected"),
+    [
+        (Paid | Refunded, Refunded(5, "late"), Refunded(5, "late")),
+        (Refunded | Paid, Paid(5), Paid(5)),
+        (Paid, Refunded(5, "late"), Paid(5)),
+        (Paid | Refunded, {"cents": 5, "reason": "late"}, Paid(5)),
+    ],
+)
+def test_a_forwarded_record_keeps_its_class_if_the_receiver_takes_it(annotation, value, expected):
+    app, got = sf.App("shop", registry=REGISTRY), []
+
+    @app.function()
+    def total(ctx: sf.Context, message: annotation) -> None:
+        got.append(message)
+
+    @app.function(topic="in")
+    def account(ctx: sf.Context, message: Paid | Refunded) -> None:
+        ctx.forward(total, "all")
+
+    TestKit(app).produce("in", value, key="a")
+    assert got == [expected]
+
+
 @dataclass
 class Balance:
     cents: int = 0
