@@ -167,6 +167,9 @@ func TestTwoWorkersWithOneNameEndInOne(t *testing.T) {
 		if !errors.Is(err, kerr.FencedInstanceID) || !strings.Contains(fmt.Sprint(err), `"w1"`) || !strings.Contains(fmt.Sprint(err), "--worker-id") {
 			t.Errorf("the first ends with %v", err)
 		}
+		if !first.said.has("another process has taken this worker's name") {
+			t.Error("the first has not said what it waits for")
+		}
 		second.until("the second owns all", func() bool { return second.owns(0, 1) })
 		g.open()
 		second.put("in", 0, id, "r2")

@@ -22,7 +22,7 @@ import (
 func (m *Member) findRival(ctx context.Context) error {
 	c := &m.config
 	watch := sessionWatch{session: c.SessionTimeout}
-	for {
+	for first := true; ; first = false {
 		asked := time.Now()
 		holder, found := m.holderOfName(ctx)
 		switch {
@@ -37,6 +37,9 @@ func (m *Member) findRival(ctx context.Context) error {
 		case watch.outlived(holder, asked):
 			return wording.Errorf("another worker has taken the name %q, on host %s: give each worker its own %s, and do not copy state folders: %w",
 				c.Name, holder.Host, wording.WorkerID, kerr.FencedInstanceID)
+		case first: // A slow coordinator can make the wait endless.
+			c.Log.Warn("another process has taken this worker's name, waiting to see whether it lives", "name", c.Name, "host", holder.Host,
+				"repair", "give each worker its own name, and do not copy state folders")
 		}
 		if !backoff.Sleep(ctx, checkRetry) {
 			return nil
