@@ -144,11 +144,23 @@ func (w *runningWorker) oldAnswered(c *calls.Call, trial *canary.Trial) (settled
 			trial.OldFailed(fn)
 		}
 	default:
+		if hasUnreportedFailure(c, w.book) { // It would count against the canary, so an equal canary would look worse.
+			trial.OldFailed(fn)
+		}
 		w.states.Heard(fn)
 		trial.OldAnswered(fn, c.Ended.Sub(c.Began()))
 		w.metrics.canaries.succeeded(c, "old")
 	}
 	return false
+}
+
+// hasUnreportedFailure reports whether a call has failed only with entries that the function has not asked for.
+func hasUnreportedFailure(c *calls.Call, book *failures.Book) bool {
+	if c.Reads == nil || !c.Reads.Replaced {
+		return false
+	}
+	_, reported := book.Of(c.Target)
+	return !reported
 }
 
 // errPassedOn ends the trace of a call whose messages passOn has given back.

@@ -14,6 +14,9 @@ import (
 // MapReads is what a call keeps of its maps. It is nil for a function without maps.
 type MapReads struct {
 	mapstate.Rounds
+	// Replaced says that a request has failed, and that a smaller one has taken its place.
+	Replaced bool
+
 	maps  []*calledMap
 	began time.Time // of the first round
 

@@ -44,16 +44,17 @@ func (c *Call) noteRound() {
 		if err := c.Want(c.Answer.Wanted); err != nil {
 			c.Err = fmt.Errorf("%w: %w", ErrRefused, err)
 		}
+	case c.ToCanary(): // It gets one attempt, or a second one would hide its failures. The old version then does not guess.
 	case c.HasSurplus() && errors.Is(c.Err, invoker.ErrTooLarge): // Unread entries must not fail a message at a proxy's limit either.
-		c.Err = mapstate.ErrTooManyBytes
+		c.Err, c.Reads.Replaced = mapstate.ErrTooManyBytes, true
 	case c.IsSpeculative() && mayBeDueToRequest(c.Err):
-		c.Err = states.ErrWithdrawn
+		c.Err, c.Reads.Replaced = states.ErrWithdrawn, true
 	}
 }
 
 // Withdraws tells the invoker that noteRound will replace a failed request by a smaller one.
 func (q *inquiry) Withdraws(failure *invoker.Error) bool {
-	return q.IsSpeculative() && mayBeDueToRequest(failure)
+	return q.IsSpeculative() && !q.ToCanary() && mayBeDueToRequest(failure)
 }
 
 // mayBeDueToRequest leaves out only the failures with another known cause. Servers refuse a large

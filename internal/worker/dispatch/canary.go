@@ -48,7 +48,7 @@ func (e *Endpoint) Trial() *canary.Trial { return e.trial }
 // CanaryIsDown reports whether the circuit of the endpoint's canary is open.
 func (e *Endpoint) CanaryIsDown() bool { return e.canary != nil && e.canary.circuit.Open() }
 
-// ToCanary reports whether the call goes to a canary. Only the loop may use it.
+// ToCanary reports whether the call goes to a canary. That does not change while it is in flight.
 func (c *Call) ToCanary() bool { return c.endpoint.isCanary() }
 
 // Early reports whether the call goes to the old version only because that has not declared its states yet. Only the loop may use it.
