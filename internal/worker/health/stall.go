@@ -18,6 +18,9 @@ const (
 	StallAfter = 3 * time.Second
 	// InquireEvery is the pause between two inquiries while the stall lasts.
 	InquireEvery = 3 * time.Second
+	// slowWrite is from when on a write to the store explains a stall. Restores and standbys make
+	// short writes all the time, also while the brokers hold a commit up.
+	slowWrite = time.Second
 )
 
 // Stall notices that a worker commits no transactions, or does not get to its partitions. No error tells why: the client repeats what brokers
@@ -27,6 +30,9 @@ type Stall struct {
 	Log         *slog.Logger
 	Uncommitted prometheus.Gauge // is set to the age in seconds of the oldest transaction that is not committed
 	Changed     func()           // is called when the result of Why has changed
+
+	StateDir   string
+	WritingFor func() time.Duration // how long the store's current write has taken; 0: there is none
 
 	committing       *commit.Transaction // as Look saw it last
 	uncommittedSince time.Time           // the cut of the first transaction that was not committed; zero if commits go on
@@ -110,6 +116,10 @@ func (s *Stall) stuckSince(now time.Time, waits bool) time.Time {
 // Found takes the result of an inquiry: the reasons that the brokers gave, or why they gave none. Idle says that there is nothing to commit by now.
 func (s *Stall) Found(reasons []string, err error, idle bool) {
 	s.inquiring = false
+	if s.WritingFor() >= slowWrite { // The worker does not stop by itself: the disk may be only slow, and all workers may share it.
+		reasons = append(reasons, "a write to the state folder "+s.StateDir+" waits for the disk, which hangs or is too slow: "+
+			"if that lasts, stop this worker, so that others take its partitions over")
+	}
 	reason := strings.Join(reasons, "; ")
 	idle = idle && s.inquiredAt.Sub(s.failedAt) > time.Second // between two transactions that fail at once there is nothing to commit either
 	switch {

@@ -1,7 +1,9 @@
 package health
 
 import (
+	"io"
 	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
@@ -10,9 +12,44 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/commit"
 )
 
+func newStall(log io.Writer, writingFor time.Duration) *Stall {
+	return &Stall{
+		Log: slog.New(slog.NewTextHandler(log, nil)), Uncommitted: prometheus.NewGauge(prometheus.GaugeOpts{Name: "age"}), Changed: func() {},
+		StateDir: "/data", WritingFor: func() time.Duration { return writingFor },
+	}
+}
+
+func TestAStallNamesTheDiskOnlyIfAWriteHangs(t *testing.T) {
+	t.Parallel()
+	cut := time.Unix(1_000_000, 0)
+	for name, c := range map[string]struct {
+		tx            *commit.Transaction
+		writingFor    time.Duration
+		disk, brokers bool
+	}{
+		"the write of a commit hangs":           {tx: &commit.Transaction{CutAt: cut}, writingFor: StallAfter, disk: true},
+		"a standby writes while a commit waits": {tx: &commit.Transaction{CutAt: cut}, writingFor: slowWrite - 1, brokers: true},
+		"the write of a restore hangs":          {writingFor: StallAfter, disk: true},
+		"a long restore goes on":                {writingFor: slowWrite - 1},
+	} {
+		var log strings.Builder
+		s := newStall(&log, c.writingFor)
+		s.Look(cut, c.tx, true)
+		s.Inquire(cut, c.tx == nil)
+		s.Inquire(cut.Add(StallAfter), c.tx == nil)
+		s.Found(nil, nil, false)
+		why, _ := s.Why()
+		for _, text := range []string{why, log.String()} {
+			if strings.Contains(text, "/data waits for the disk") != c.disk || strings.Contains(text, "brokers") != c.brokers {
+				t.Errorf("%s: %q", name, text)
+			}
+		}
+	}
+}
+
 func TestAStallHasItsReasonUntilTheTransactionIsCommitted(t *testing.T) {
 	t.Parallel()
-	s := Stall{Log: slog.New(slog.DiscardHandler), Uncommitted: prometheus.NewGauge(prometheus.GaugeOpts{Name: "age"}), Changed: func() {}}
+	s := newStall(io.Discard, 0)
 	cut := time.Unix(1_000_000, 0)
 	s.Look(cut, &commit.Transaction{CutAt: cut}, true)
 	for _, after := range []time.Duration{StallAfter - 1, StallAfter, time.Minute} { // at the last time, the inquiry is still under way
