@@ -58,6 +58,9 @@ type Worker interface {
 	Standby(ctx context.Context) ([]int32, error)
 	// Partitions lists the partitions. With ErrNoEnds the list is valid, but lacks unread records.
 	Partitions(ctx context.Context) ([]Partition, error)
+	// Running returns the epoch of each partition that runs here. It is another one whenever the
+	// partition has been restored.
+	Running(ctx context.Context) (map[int32]any, error)
 	// Endpoints lists the endpoints of the module.
 	Endpoints(ctx context.Context) ([]Endpoint, error)
 	// Functions lists the functions that have messages, failures or a pause, and those that the module names.

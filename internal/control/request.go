@@ -111,4 +111,6 @@ type RequestPage struct {
 	Requests []OpenRequest
 	// Next is where the next page begins; nil means that this page is the last one.
 	Next *RequestPlace
+	// Loading are the partitions that run, but whose requests are still being read from the disk.
+	Loading []int32
 }

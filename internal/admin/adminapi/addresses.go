@@ -33,6 +33,7 @@ type AddressList struct {
 	Addresses []control.Address `json:"addresses" nullable:"false"`
 	Cursor    string            `json:"cursor,omitempty" doc:"Where the next page begins; absent on the last page. A page that took too long is shorter, and may be empty"`
 	Missing   []Missing         `json:"missing" nullable:"false"`
+	Coverage
 }
 
 func (s *Server) addAddresses() {
@@ -46,15 +47,15 @@ func (s *Server) addresses(ctx context.Context, in *AddressesInput) (*body[Addre
 	if err != nil {
 		return nil, err
 	}
-	parts, missing, err := ask(ctx, s, list(Prefix+"/addresses?"+in.encode()), func(ctx context.Context) (AddressList, error) {
+	found, err := search(ctx, s, list(Prefix+"/addresses?"+in.encode()), func(ctx context.Context) (AddressList, error) {
 		page, err := s.worker.Addresses(ctx, q)
 		return AddressList{Addresses: page.Addresses, Cursor: cursorOf(page.Next)}, err
 	})
 	if err != nil {
 		return nil, err
 	}
-	answer, err := mergePages(parts, in.Limit)
-	answer.Missing = missing
+	answer, err := mergePages(found.parts, in.Limit)
+	answer.Missing, answer.Coverage = found.missing, found.own
 	return &body[AddressList]{answer}, err
 }
 

@@ -43,6 +43,7 @@ type WorkerEndpoint struct {
 type FunctionList struct {
 	Functions []control.Function `json:"functions" nullable:"false"`
 	Missing   []Missing          `json:"missing" nullable:"false"`
+	Coverage
 }
 
 // body is an answer with a body and nothing else.
@@ -193,7 +194,7 @@ func (s *Server) endpoints(ctx context.Context, _ *struct{}) (*body[EndpointList
 }
 
 func (s *Server) functions(ctx context.Context, _ *struct{}) (*body[FunctionList], error) {
-	parts, missing, err := ask(ctx, s, list(Prefix+"/functions"), func(ctx context.Context) (FunctionList, error) {
+	found, err := search(ctx, s, list(Prefix+"/functions"), func(ctx context.Context) (FunctionList, error) {
 		all, err := s.worker.Functions(ctx)
 		return FunctionList{Functions: all}, err
 	})
@@ -201,10 +202,10 @@ func (s *Server) functions(ctx context.Context, _ *struct{}) (*body[FunctionList
 		return nil, err
 	}
 	var all []control.Function
-	for _, p := range parts {
+	for _, p := range found.parts {
 		all = append(all, p.list.Functions...)
 	}
-	return &body[FunctionList]{FunctionList{mergeFunctions(all), missing}}, nil
+	return &body[FunctionList]{FunctionList{mergeFunctions(all), found.missing, found.own}}, nil
 }
 
 // mergeFunctions adds up what the workers say of the same function.

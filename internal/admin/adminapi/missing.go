@@ -7,7 +7,7 @@ import (
 
 // Missing is a part of the application that an answer does not have.
 type Missing struct {
-	Worker     string  `json:"worker,omitempty" doc:"Worker that did not answer; absent if no worker has the partitions"`
+	Worker     string  `json:"worker,omitempty" doc:"Worker that did not answer; absent if the partitions run on no worker"`
 	Partitions []int32 `json:"partitions" nullable:"false" doc:"Partitions that are not in the answer"`
 	Reason     string  `json:"reason"`
 

@@ -33,6 +33,7 @@ type RequestList struct {
 	Requests []control.OpenRequest `json:"requests" nullable:"false"`
 	Cursor   string                `json:"cursor,omitempty" doc:"Where the next page begins; absent on the last page"`
 	Missing  []Missing             `json:"missing" nullable:"false"`
+	Coverage
 }
 
 // RequestInput names an open request.
@@ -125,9 +126,9 @@ func (s *Server) requests(ctx context.Context, in *RequestsInput) (*body[Request
 		return nil, err
 	}
 	q := control.RequestQuery{Egress: in.Egress, Address: in.Address, ID: in.ID, Share: in.Share, After: after, Limit: in.Limit}
-	parts, missing, err := ask(ctx, s, list(Prefix+"/requests?"+in.encode()), func(ctx context.Context) (RequestList, error) {
+	found, err := search(ctx, s, list(Prefix+"/requests?"+in.encode()), func(ctx context.Context) (RequestList, error) {
 		page, err := s.worker.OpenRequests(ctx, q)
-		return RequestList{Requests: page.Requests, Cursor: requestCursor(page.Next)}, err
+		return RequestList{Requests: page.Requests, Cursor: requestCursor(page.Next), Coverage: Coverage{loading: page.Loading}}, err
 	})
 	if err != nil {
 		return nil, err
@@ -136,7 +137,7 @@ func (s *Server) requests(ctx context.Context, in *RequestsInput) (*body[Request
 		place:   func(r control.OpenRequest) control.RequestPlace { return r.Place() },
 		compare: control.CompareRequests,
 	}
-	for _, p := range parts {
+	for _, p := range found.parts {
 		next, err := parseRequestCursor(p.list.Cursor)
 		if err != nil {
 			return nil, err
@@ -144,7 +145,7 @@ func (s *Server) requests(ctx context.Context, in *RequestsInput) (*body[Request
 		all.add(p.list.Requests, next)
 	}
 	rows, end := all.page(in.Limit)
-	return &body[RequestList]{RequestList{rows, requestCursor(end), missing}}, nil
+	return &body[RequestList]{RequestList{rows, requestCursor(end), found.missing, found.own}}, nil
 }
 
 // encode is the query by which other workers look for the same.

@@ -51,8 +51,8 @@ func (s *Server) runCounts(ctx context.Context, _ *struct{}) (*body[RunCounts], 
 	for i := range parts {
 		all.join(&parts[i].list)
 	}
-	if len(missing) == 0 && !senderOf(ctx).forwarded {
-		all.Missing = s.unsearched(all.Partitions)
+	if !senderOf(ctx).forwarded {
+		all.Missing = s.withUnsearched(missing, all.Partitions)
 	}
 	all.Partial = all.Partial || len(all.Missing) > 0
 	hidePayloads(ctx, all.Recent)

@@ -131,24 +131,10 @@ func (s *Server) storedRuns(ctx context.Context, in *RunsInput) (*body[StoredRun
 	}
 	rows, end := all.page(in.Limit)
 	answer.Addresses, answer.Cursor = rows, cursorOf(end)
-	if len(missing) == 0 && !senderOf(ctx).forwarded {
-		answer.Missing = s.unsearched(answer.Partitions)
+	if !senderOf(ctx).forwarded {
+		answer.Missing = s.withUnsearched(missing, answer.Partitions)
 	}
 	return &body[StoredRunList]{answer}, nil
-}
-
-// unsearched returns the partitions that have an owner who has not searched them.
-func (s *Server) unsearched(searched []int32) []Missing {
-	var others []int32
-	for p := range s.count.Load() {
-		if !slices.Contains(searched, p) {
-			others = append(others, p)
-		}
-	}
-	if len(others) == 0 {
-		return []Missing{}
-	}
-	return []Missing{{Partitions: others, Reason: "these partitions are being restored or handed over; try again later"}}
 }
 
 // hidePayloads takes from rows what only callers who may read states may see.

@@ -139,7 +139,7 @@ func (s *Server) status(ctx context.Context, _ *struct{}) (*body[Status], error)
 
 // look asks for everything at once, so that a worker that is down costs its time only once.
 func (s *Server) look(ctx context.Context) (found *findings, err error) {
-	found = &findings{}
+	found, ctx = &findings{}, context.WithValue(ctx, uncheckedKey{}, true)
 	asks := []func() error{
 		func() (err error) { found.partitions, err = s.partitions(ctx, nil); return },
 		func() (err error) { found.modules, err = s.modules(ctx, nil); return },

@@ -103,6 +103,7 @@ type functionPage struct {
 	Endpoints []adminapi.WorkerEndpoint
 	Charts    []chart
 	Failures  []kind // in the last ten minutes
+	Missing   []adminapi.Missing
 }
 
 func function(r *request) error {
@@ -111,6 +112,7 @@ func function(r *request) error {
 	if err := r.get("/functions", nil, &functions); err != nil {
 		return err
 	}
+	page.Missing = functions.Missing
 	for _, f := range functions.Functions {
 		if f.Function == page.Function.Function {
 			page.Function, page.Known = f, true

@@ -90,7 +90,7 @@ func (s *session) nextCommand(words ...string) string {
 }
 
 // checkComplete returns an error with cli.ExitPartial if an answer lacks a part of the application, because a worker does not answer or a partition
-// has no owner. The caller has printed the rest of the answer.
+// does not run. The caller has printed the rest of the answer.
 func checkComplete(missing []adminapi.Missing) error {
 	if len(missing) == 0 {
 		return nil

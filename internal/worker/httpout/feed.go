@@ -46,6 +46,17 @@ type partitionFeed struct {
 	heldRuns      []*run
 }
 
+// LoadingFeeds are the feeds that have not read the rows from before their take-over yet.
+type LoadingFeeds struct{ byPartition sync.Map }
+
+// Partitions returns those whose requests a later Open may lack. Any goroutine may call it.
+func (l *LoadingFeeds) Partitions() (all []int32) {
+	for p := range l.byPartition.Range {
+		all = append(all, p.(int32))
+	}
+	return all
+}
+
 // Wake makes Run look for new rows.
 func (f *partitionFeed) Wake() { tell(f.woken) }
 
@@ -68,6 +79,7 @@ func (f *partitionFeed) Run(ctx context.Context) {
 	s.post(func() { s.attach(f) })
 	defer s.post(func() { s.detach(f) })
 	next, err := f.read(0)
+	s.Loading.byPartition.CompareAndDelete(f.Partition, f)
 	s.post(func() { s.forgetOthers(f) })
 	for err == nil {
 		select {

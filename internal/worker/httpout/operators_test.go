@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
 )
 
 func TestOperatorsSeeOpenRequests(t *testing.T) {
@@ -45,6 +47,15 @@ func TestOperatorsSeeOpenRequests(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestOnlyAPartitionWithInheritedRequestsHasToLoadThem(t *testing.T) {
+	var s Service
+	s.NewDeliverer(outbox.Config{Partition: 1})
+	s.NewDeliverer(outbox.Config{Partition: 2, Inherited: 1})
+	if got := s.Loading.Partitions(); fmt.Sprint(got) != "[2]" {
+		t.Errorf("the partitions %v are loading", got)
+	}
 }
 
 func TestAnOperatorMakesTheNextAttemptAtOnce(t *testing.T) {

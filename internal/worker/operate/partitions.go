@@ -23,6 +23,17 @@ func (c *Control) Partitions(ctx context.Context) (list []control.Partition, err
 	return list, c.countUnread(ctx, list, next)
 }
 
+// Running is control.Worker's.
+func (c *Control) Running(ctx context.Context) (epochs map[int32]any, err error) {
+	epochs = map[int32]any{}
+	err = c.ask(ctx, func() {
+		for t := range c.running() {
+			_, epochs[t.Partition], _ = c.loop.Owned(t.Partition)
+		}
+	})
+	return epochs, err
+}
+
 // partitionsNow lists the partitions, and notes where reading of their sources goes on.
 func (c *Control) partitionsNow(next map[module.TopicPartition]int64) []control.Partition {
 	list := []control.Partition{}

@@ -62,6 +62,7 @@ func (c *Control) OpenRequests(ctx context.Context, q control.RequestQuery) (pag
 		if q.Egress != "" && q.Egress != s.Egress.ID.String() {
 			continue
 		}
+		page.Loading = append(page.Loading, s.Loading.Partitions()...)
 		some, err := s.Open(ctx, which)
 		if err != nil {
 			return page, cmp.Or(ctx.Err(), whyNot(err))

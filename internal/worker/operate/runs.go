@@ -46,15 +46,19 @@ func (c *Control) RecordedFailures(ctx context.Context) ([]workflow.Row, error) 
 
 // StoredRuns searches the disk. It fails if partitions have come or gone meanwhile, because a replay writes old rows to the disk.
 func (c *Control) StoredRuns(ctx context.Context, q control.RunQuery, after *protocol.Address) (page control.StoredRunPage, err error) {
-	var before, since map[int32]any
+	before, err := c.Running(ctx)
+	if err != nil {
+		return page, err
+	}
 	var list view.Runs
-	if err := c.ask(ctx, func() { before, list.Plain = c.epochs(), c.plainFunctions() }); err != nil {
+	if err := c.ask(ctx, func() { list.Plain = c.plainFunctions() }); err != nil {
 		return page, err
 	}
 	list.Store, list.Partitions = c.app.Store, slices.Sorted(maps.Keys(before))
 	page, err = list.List(ctx, q, after)
 	c.addCallErrors(page.Addresses)
-	err = errors.Join(err, c.ask(ctx, func() { since = c.epochs() }))
+	since, unknown := c.Running(ctx)
+	err = errors.Join(err, unknown)
 	if err == nil && !maps.Equal(before, since) {
 		err = control.ErrRestoring
 	}
@@ -74,15 +78,6 @@ func (c *Control) addCallErrors(addresses []control.AddressRuns) {
 			}
 		}
 	}
-}
-
-// epochs returns the epoch of each partition that the worker runs.
-func (c *Control) epochs() map[int32]any {
-	all := map[int32]any{}
-	for t := range c.running() {
-		_, all[t.Partition], _ = c.loop.Owned(t.Partition)
-	}
-	return all
 }
 
 // plainFunctions returns the functions that have declared states, and none of a workflow.

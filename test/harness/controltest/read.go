@@ -71,6 +71,19 @@ func (w *Worker) Partitions(ctx context.Context) ([]control.Partition, error) {
 	return all, nil
 }
 
+// Running implements control.Worker.
+func (w *Worker) Running(ctx context.Context) (map[int32]any, error) {
+	if err := w.enter(ctx); err != nil {
+		return nil, err
+	}
+	defer w.leave()
+	epochs := map[int32]any{}
+	for _, p := range w.partitions {
+		epochs[p] = w
+	}
+	return epochs, nil
+}
+
 // Endpoints implements control.Worker.
 func (w *Worker) Endpoints(ctx context.Context) ([]control.Endpoint, error) {
 	if err := w.enter(ctx); err != nil {
