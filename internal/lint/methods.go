@@ -17,7 +17,6 @@ var largeTypes = map[string]int{
 	"internal/worker.runningWorker":   173,
 	"internal/admin/adminapi.Server":  130,
 	"module.reader":                   128,
-	"internal/worker/horizon.Gate":    116,
 	"internal/worker/operate.Control": 105,
 	"internal/worker/httpout.Service": 85,
 }

@@ -48,81 +48,81 @@ func (s *strides) end(watermark int64, now time.Time, longest time.Duration) int
 }
 
 // returned returns the time up to which the timers of a lane need not wait for its cycle.
-func (g *Gate) returned(number int) int64 {
-	f := g.flows[number]
+func (o *timeOrder) returned(number int) int64 {
+	f := o.flows[number]
 	if !f.timers.cycle {
 		return task.NoCycle
 	}
-	at := g.passing(f.timers, g.now.UnixMilli())
-	if slices.ContainsFunc(g.tasks, func(t *task.Task) bool { return t.Ordering.ByTime.WaitsForCycle(number) }) {
-		f.waitedAt, at = g.now, max(at, g.returnedWithinWorker(number))
+	at := o.passing(f.timers, o.now.UnixMilli())
+	if slices.ContainsFunc(o.tasks, func(t *task.Task) bool { return t.Ordering.ByTime.WaitsForCycle(number) }) {
+		f.waitedAt, at = o.now, max(at, o.returnedWithinWorker(number))
 	}
 	switch {
-	case !g.timersWait(f) || !g.isInBacklog(f.timers):
+	case !o.timersWait(f) || !o.isInBacklog(f.timers):
 		f.slowFrom = time.Time{}
 	case f.slowFrom.IsZero():
-		f.slowFrom = g.now
+		f.slowFrom = o.now
 	}
-	if g.isJammed(f) {
+	if o.isJammed(f) {
 		return task.NoCycle
 	}
-	return f.end(at, g.now, g.wait)
+	return f.end(at, o.now, o.wait)
 }
 
 // timersWait reports whether a cycle holds timers of this worker. Otherwise it costs nothing.
-func (g *Gate) timersWait(f *flow) bool { return g.now.Sub(f.waitedAt) < time.Second }
+func (o *timeOrder) timersWait(f *flow) bool { return o.now.Sub(f.waitedAt) < time.Second }
 
 // returnedWithinWorker needs no round trip, if a cycle only leads to other ids of its function and one
 // worker has them all. The messages then go straight into their queues.
-func (g *Gate) returnedWithinWorker(number int) int64 {
-	if !g.flows[number].ownIDsOnly || !g.hasAllDirectly() {
+func (o *timeOrder) returnedWithinWorker(number int) int64 {
+	if !o.flows[number].ownIDsOnly || !o.hasAllDirectly() {
 		return eventtime.None
 	}
-	at := g.now.UnixMilli()
-	for _, t := range g.tasks {
-		at = min(at, t.Ordering.ByTime.Released(number), t.Ordering.ByTime.Earliest(number, g.now, g.Readers.IsDown))
+	at := o.now.UnixMilli()
+	for _, t := range o.tasks {
+		at = min(at, t.Ordering.ByTime.Released(number), t.Ordering.ByTime.Earliest(number, o.now, o.Readers.IsDown))
 	}
 	return at
 }
 
 // isJammed reports whether a cycle has stood still for timersWait while a limit stops the reading. The
 // records behind its timers may have filled that limit, and so keep out what the timers wait for.
-func (g *Gate) isJammed(f *flow) bool {
-	isDown := func(number int) bool { return number > 0 && g.Readers.IsDown(g.flows[number].function) }
+func (o *timeOrder) isJammed(f *flow) bool {
+	isDown := func(number int) bool { return number > 0 && o.Readers.IsDown(o.flows[number].function) }
 	switch {
-	case g.now.Sub(f.timers.movedAt) <= g.wait:
+	case o.now.Sub(f.timers.movedAt) <= o.wait:
 		f.jammed = false
-	case !f.jammed && g.timersWait(f) && g.Readers.IsFullOf(f.function) && !slices.ContainsFunc(f.timers.senders, isDown):
+	case !f.jammed && o.timersWait(f) && o.Readers.IsFullOf(f.function) && !slices.ContainsFunc(f.timers.senders, isDown):
 		f.jammed = true
-		g.Log.Warn("timers no longer wait for their cycle, because the messages behind them have filled a limit",
-			"function", f.function.String(), "waited", g.wait, "remedy", "raise limits.pending and limits.readBudget")
+		o.Log.Warn("timers no longer wait for their cycle, because the messages behind them have filled a limit",
+			"function", f.function.String(), "waited", o.wait, "remedy", "raise limits.pending and limits.readBudget")
 	}
 	return f.jammed
 }
 
 // settled returns the time before which a lane expects no message, not even after a turn of a cycle.
-func (g *Gate) settled(f *flow) int64 {
+func (o *timeOrder) settled(f *flow) int64 {
 	at := min(f.records.watermark, f.timers.watermark)
 	for _, sender := range f.senders {
-		at = min(at, g.flows[sender].timers.watermark)
+		at = min(at, o.flows[sender].timers.watermark)
 	}
 	return at
 }
 
-func (g *Gate) closesCycle(from, to protocol.TypeName) bool {
+func (g *flowGraph) closesCycle(from, to protocol.TypeName) bool {
 	return slices.Contains(g.flows[g.Lane(to)].returning, g.Lane(from)) && !g.isForwardWay(from, to)
 }
 
 // age gives later times to the messages that no watermark sorts. Otherwise an exchange that goes on and
 // on would keep its time, and hold the timers and records behind it for as long.
-func (g *Gate) age(c *task.Call, messages []protocol.Envelope) {
-	now, took := g.now.UnixMilli(), g.now.Sub(c.Began()).Milliseconds()
+func (o *timeOrder) age(c *task.Call, messages []protocol.Envelope) {
+	now, took := o.now.UnixMilli(), o.now.Sub(c.Began()).Milliseconds()
 	for i := range messages {
 		e := &messages[i]
-		own, returns := e.Target == c.Target, g.closesCycle(c.Target.Type, e.Target.Type)
+		own, returns := e.Target == c.Target, o.closesCycle(c.Target.Type, e.Target.Type)
 		wasLive := now-took-e.Time <= eventtime.Precision
 		switch {
-		case wasLive && (own || !returns && !g.isForwardWay(c.Target.Type, e.Target.Type)): // however long the call has taken
+		case wasLive && (own || !returns && !o.isForwardWay(c.Target.Type, e.Target.Type)): // however long the call has taken
 			e.Time = now
 		case c.Origin(0).Topic != "":
 		case own:
@@ -134,14 +134,14 @@ func (g *Gate) age(c *task.Call, messages []protocol.Envelope) {
 }
 
 // cycleNotes names the cycles that slow a backlog.
-func (g *Gate) cycleNotes() (list []control.Note) {
-	for _, f := range g.flows {
-		if len(f.returning) == 0 || f.slowFrom.IsZero() || g.now.Sub(f.slowFrom) < slowCycle || g.ways.slow.delay(f.function, g.now) {
+func (o *timeOrder) cycleNotes() (list []control.Note) {
+	for _, f := range o.flows {
+		if len(f.returning) == 0 || f.slowFrom.IsZero() || o.now.Sub(f.slowFrom) < slowCycle || o.ways.slow.delay(f.function, o.now) {
 			continue
 		}
 		var names []string
 		for _, number := range f.returning {
-			if fn := g.flows[number].function; fn != f.function && !slices.Contains(f.senders, number) {
+			if fn := o.flows[number].function; fn != f.function && !slices.Contains(f.senders, number) {
 				names = append(names, fn.String())
 			}
 		}

@@ -19,7 +19,7 @@ func DeclaredCycles(m *module.Module) (notes []module.Problem) {
 			positions[in.SourceName(t.Topic)] = t.Position
 		}
 	}
-	g := &Gate{topology: topologyOf(m)}
+	g := &flowGraph{assignment: &assignment{topology: topologyOf(m)}}
 	g.makeFlows()
 	for _, f := range g.flows {
 		if len(f.returning) == 0 {

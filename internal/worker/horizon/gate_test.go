@@ -267,7 +267,7 @@ func TestTwoSendersWithOneIDAreMerged(t *testing.T) {
 	g, streams := newPair(t, m).near, map[string]bool{}
 	for _, fn := range []protocol.TypeName{till, audit} {
 		invocation := protocol.AppendInvocation(nil, &protocol.Address{Type: fn, ID: "a"}, nil)
-		sender, _ := g.sortedSender(&protocol.Envelope{Target: protocol.Address{Type: order, ID: "a"}, Invocation: invocation})
+		sender, _ := g.timed.sortedSender(&protocol.Envelope{Target: protocol.Address{Type: order, ID: "a"}, Invocation: invocation})
 		streams[sender] = true
 	}
 	if len(streams) != 2 {

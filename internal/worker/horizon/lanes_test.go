@@ -10,7 +10,8 @@ import (
 func TestAFunctionBehindACycleWaitsForTheHopOfTheReply(t *testing.T) {
 	order, check, bill := protocol.TypeName{Name: "order"}, protocol.TypeName{Name: "check"}, protocol.TypeName{Name: "bill"}
 	for hops, reaches := range map[int][]protocol.TypeName{2: {check, bill}, 3: {check, bill, order}} {
-		g := &Gate{wait: time.Minute, topology: topology{topics: []topic{{name: "payments", targets: []protocol.TypeName{order}, reaches: reaches}}}}
+		g := New(Config{}).arrival
+		g.wait, g.topology = time.Minute, topology{topics: []topic{{name: "payments", targets: []protocol.TypeName{order}, reaches: reaches}}}
 		if l := g.newLane(bill); l.rounds != hops || l.through.hops != hops {
 			t.Errorf("with reaches %v, %d rounds and %d hops are awaited, want %d", reaches, l.rounds, l.through.hops, hops)
 		}
@@ -19,10 +20,11 @@ func TestAFunctionBehindACycleWaitsForTheHopOfTheReply(t *testing.T) {
 
 func TestATimeoutLeavesOutItsReplierAlsoIfRecordsChooseTheirTargets(t *testing.T) {
 	order, check, quote := protocol.TypeName{Name: "order"}, protocol.TypeName{Name: "check"}, protocol.TypeName{Name: "quote"}
-	g := &Gate{wait: time.Minute, topology: topology{
+	g := New(Config{}).arrival
+	g.wait, g.topology = time.Minute, topology{
 		topics:   []topic{{name: "routed", reaches: []protocol.TypeName{check, quote, order}}},
 		timesOut: map[protocol.TypeName][]protocol.TypeName{order: {quote}},
-	}}
+	}
 	ofOrder, ofCheck := g.newLane(order).through, g.newLane(check).through
 	if ofOrder.follows(quote) || !ofOrder.follows(check) || !ofCheck.follows(quote) || ofOrder.measure == ofCheck.measure {
 		t.Errorf("the order waits for %q, and the check for %q", ofOrder.measure, ofCheck.measure)

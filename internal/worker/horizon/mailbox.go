@@ -29,6 +29,14 @@ type preview struct {
 	rows    map[int32]int64                       // the offset behind the last row of a table
 }
 
+// previews begins and ends the second reader of the mailboxes.
+type previews struct {
+	*assignment
+	preview *preview // nil, unless a mailbox has a backlog
+	off     bool     // by time, readers keep pace with the mailboxes
+	moved   func(*task.Task, *task.Source, time.Time)
+}
+
 // readFor returns the offset below which a source has no unread message for some functions.
 func (p *preview) readFor(s *task.Source, wanted func(protocol.TypeName) bool) int64 {
 	if p == nil || s.Ingress {
@@ -43,44 +51,40 @@ func (p *preview) readFor(s *task.Source, wanted func(protocol.TypeName) bool) i
 }
 
 // beginPreview does so if one of the worker's mailboxes has a backlog.
-func (g *Gate) beginPreview(throttled map[*task.Source]bool) {
-	if g.preview != nil || g.byTime() { // by time, readers keep pace with the mailboxes
+func (ps *previews) beginPreview(throttled map[*task.Source]bool) {
+	if ps.preview != nil || ps.off {
 		return
 	}
 	var mailboxes []*task.Source
-	for _, t := range g.tasks {
-		mailboxes = append(mailboxes, g.mailboxOf(t))
+	for _, t := range ps.tasks {
+		mailboxes = append(mailboxes, ps.mailboxOf(t))
 	}
 	if !slices.ContainsFunc(mailboxes, func(s *task.Source) bool { return throttled[s] || s.Behind > mailboxBacklog }) {
 		return
 	}
-	p := &preview{began: g.now, sources: mailboxes, ends: map[int32]int64{}, needed: map[int32]map[protocol.TypeName]int64{}, rows: map[int32]int64{}}
+	p := &preview{began: ps.now, sources: mailboxes, ends: map[int32]int64{}, needed: map[int32]map[protocol.TypeName]int64{}, rows: map[int32]int64{}}
 	for _, s := range mailboxes {
 		p.ends[s.Partition], p.needed[s.Partition] = s.Next(), map[protocol.TypeName]int64{}
 	}
-	p.stop = g.Readers.PreviewMailboxes(p.ends, func(found reading.Preview) {
-		if g.preview == p {
-			g.previewed(found)
+	p.stop = ps.Readers.PreviewMailboxes(p.ends, func(found reading.Preview) {
+		if ps.preview == p {
+			ps.previewed(found)
 		}
 	})
-	g.preview = p
+	ps.preview = p
 }
 
-func (g *Gate) previewed(found reading.Preview) {
-	p, at := g.preview, found.Partition
+func (ps *previews) previewed(found reading.Preview) {
+	p, at := ps.preview, found.Partition
 	p.ends[at], p.rows[at] = found.End, max(p.rows[at], found.RowsEnd)
 	for fn, offset := range found.Last {
-		if _, named := g.laneOf[fn]; !named { // functions may make names up
+		if _, named := ps.laneOf[fn]; !named { // functions may make names up
 			fn = protocol.TypeName{}
 		}
 		p.needed[at][fn] = max(p.needed[at][fn], offset+1)
 	}
 	i := slices.IndexFunc(p.sources, func(s *task.Source) bool { return s.Partition == at })
-	g.moved(g.tasks[i], p.sources[i], time.Now())
-}
-
-func (g *Gate) mailboxOf(t *task.Task) *task.Source {
-	return t.Sources()[slices.IndexFunc(t.Sources(), func(s *task.Source) bool { return s.Topic == g.Mailbox })]
+	ps.moved(ps.tasks[i], p.sources[i], time.Now())
 }
 
 // isOver reports whether the mailboxes' own reader has caught up.
@@ -88,9 +92,9 @@ func (p *preview) isOver(now time.Time) bool {
 	return now.Sub(p.began) >= shortestPreview && !slices.ContainsFunc(p.sources, func(s *task.Source) bool { return s.Behind > 0 || s.Next() < p.ends[s.Partition] })
 }
 
-func (g *Gate) endPreview() {
-	if g.preview != nil {
-		g.preview.stop()
-		g.preview = nil
+func (ps *previews) endPreview() {
+	if ps.preview != nil {
+		ps.preview.stop()
+		ps.preview = nil
 	}
 }

@@ -38,20 +38,30 @@ type processed struct {
 	began, movedAt, checkedAt, sampledAt time.Time
 }
 
+// progress follows how far the functions in between have processed the sources.
+type progress struct {
+	*assignment
+	previews *previews
+	telling  *telling
+
+	processed []*processed // one for each set of functions in between
+	whole     *processed   // the only one, if timers wait for the whole application; else nil
+}
+
 // processedBy returns what follows a set of functions. Lanes with the same set share it.
-func (g *Gate) processedBy(functions, except []protocol.TypeName) *processed {
+func (pr *progress) processedBy(functions, except []protocol.TypeName) *processed {
 	by := measure(fmt.Sprint(" processed by ", functions))
 	if functions == nil && len(except) > 0 {
 		by += measure(fmt.Sprint(" except ", except))
 	}
-	if i := slices.IndexFunc(g.processed, func(p *processed) bool { return p.measure == by }); i >= 0 {
-		return g.processed[i]
+	if i := slices.IndexFunc(pr.processed, func(p *processed) bool { return p.measure == by }); i >= 0 {
+		return pr.processed[i]
 	}
 	p := &processed{functions: functions, except: except, measure: by, hops: mostHops, messages: task.NewAwaited(), unsettled: true}
 	if functions != nil {
 		p.hops = min(len(functions), mostHops)
 	}
-	g.processed = append(g.processed, p)
+	pr.processed = append(pr.processed, p)
 	return p
 }
 
@@ -106,83 +116,76 @@ func (p *processed) wakeAt(now, latest time.Time) time.Time {
 }
 
 // follow goes on as far as the tasks allow.
-func (g *Gate) follow(p *processed) {
+func (pr *progress) follow(p *processed) {
 	if p.awaited == nil {
-		if g.now.Sub(p.began) < lookEvery || !p.unsettled && len(p.done) == g.countSources() {
+		if pr.now.Sub(p.began) < lookEvery || !p.unsettled && len(p.done) == pr.countSources() {
 			return
 		}
-		p.awaited, p.unsettled, p.rounds, p.began, p.movedAt = g.offsetsRead(p), false, p.hops, g.now, g.now
+		p.awaited, p.unsettled, p.rounds, p.began, p.movedAt = pr.offsetsRead(p), false, p.hops, pr.now, pr.now
 	}
-	for ; g.isRoundOver(p) && !g.Sender.InTransit(); p.rounds-- {
+	for ; pr.isRoundOver(p) && !pr.Sender.InTransit(); p.rounds-- {
 		if p.rounds == 0 {
-			g.endWait(p, p.awaited)
+			pr.endWait(p, p.awaited)
 			return
 		}
-		for _, t := range g.tasks {
+		for _, t := range pr.tasks {
 			p.messages.Add(t, p.follows)
 		}
-		p.checkedAt, p.sampledAt = time.Time{}, g.now
+		p.checkedAt, p.sampledAt = time.Time{}, pr.now
 	}
-	if p.findSlow(g.now) { // the timers that wait may be those of another worker
-		for _, t := range g.tasks {
-			g.telling.note(t, g.now)
+	if p.findSlow(pr.now) { // the timers that wait may be those of another worker
+		for _, t := range pr.tasks {
+			pr.telling.note(t, pr.now)
 		}
 	}
 }
 
 // followIdle needs no wait if the functions have no messages. The commit of their last answer then
 // tells that all is processed, and no further commit has to.
-func (g *Gate) followIdle(p *processed) {
+func (pr *progress) followIdle(p *processed) {
 	hasWork := func(t *task.Task) bool {
 		return slices.ContainsFunc(p.functions, func(fn protocol.TypeName) bool { return t.Queues.BacklogOf(fn) > 0 })
 	}
-	if p.unsettled && p.functions != nil && !slices.ContainsFunc(g.tasks, hasWork) {
+	if p.unsettled && p.functions != nil && !slices.ContainsFunc(pr.tasks, hasWork) {
 		p.unsettled = false
-		g.endWait(p, g.offsetsRead(p))
+		pr.endWait(p, pr.offsetsRead(p))
 	}
 }
 
-func (g *Gate) offsetsRead(p *processed) map[*task.Source]int64 {
+func (pr *progress) offsetsRead(p *processed) map[*task.Source]int64 {
 	offsets := make(map[*task.Source]int64, len(p.done))
-	for _, t := range g.tasks {
+	for _, t := range pr.tasks {
 		for _, s := range t.Sources() {
-			offsets[s] = g.preview.readFor(s, p.follows)
+			offsets[s] = pr.previews.preview.readFor(s, p.follows)
 		}
 	}
 	return offsets
 }
 
-func (g *Gate) countSources() (n int) {
-	for _, t := range g.tasks {
-		n += len(t.Sources())
-	}
-	return n
-}
-
 // isRoundOver gives up the addresses that are left when none of them has finished a message for timersWait.
-func (g *Gate) isRoundOver(p *processed) bool {
-	if p != g.whole && g.now.Sub(p.checkedAt) >= lookEvery {
-		p.checkedAt = g.now
-		p.began = p.began.Add(restPerTroubled * time.Duration(p.messages.LeaveOutTroubled(g.now, g.Readers.IsDown)))
+func (pr *progress) isRoundOver(p *processed) bool {
+	if p != pr.whole && pr.now.Sub(p.checkedAt) >= lookEvery {
+		p.checkedAt = pr.now
+		p.began = p.began.Add(restPerTroubled * time.Duration(p.messages.LeaveOutTroubled(pr.now, pr.Readers.IsDown)))
 	}
 	left := p.messages.Left()
 	if left != p.left {
-		p.left, p.movedAt = left, g.now
+		p.left, p.movedAt = left, pr.now
 	}
-	if left == 0 || g.now.Sub(p.movedAt) < g.wait {
+	if left == 0 || pr.now.Sub(p.movedAt) < pr.wait {
 		return left == 0
 	}
-	g.Log.Warn("timers no longer wait for the addresses that process nothing, and may overtake their messages", "messages", left, "waited", g.wait)
+	pr.Log.Warn("timers no longer wait for the addresses that process nothing, and may overtake their messages", "messages", left, "waited", pr.wait)
 	p.messages.GiveUp()
 	p.left = 0
 	return true
 }
 
-func (g *Gate) endWait(p *processed, done map[*task.Source]int64) {
-	for _, t := range g.tasks {
+func (pr *progress) endWait(p *processed, done map[*task.Source]int64) {
+	for _, t := range pr.tasks {
 		for _, s := range t.Sources() {
 			if p.offset(s) != done[s] {
-				g.telling.note(t, g.now)
+				pr.telling.note(t, pr.now)
 			}
 		}
 	}
@@ -190,8 +193,8 @@ func (g *Gate) endWait(p *processed, done map[*task.Source]int64) {
 }
 
 // givenUp counts the addresses whose messages are not awaited any more, and their partitions.
-func (g *Gate) givenUp() (addresses, partitions int) {
-	for _, p := range g.processed {
+func (pr *progress) givenUp() (addresses, partitions int) {
+	for _, p := range pr.processed {
 		a, in := p.messages.GivenUp()
 		addresses, partitions = max(addresses, a), max(partitions, in)
 	}

@@ -70,7 +70,7 @@ func (list slowRepliers) notes(now time.Time) (notes []control.Note) {
 // watchRepliers is called in each step of the loop.
 func (g *Gate) watchRepliers() {
 	for _, a := range g.askers {
-		if named, declared := g.timesOut[a.function]; declared && len(named) == 0 || g.whole != nil {
+		if named, declared := g.timesOut[a.function]; declared && len(named) == 0 || g.progress.whole != nil {
 			continue
 		}
 		// A wait that has begun with these tasks is the backlog of a stop or a failover.
@@ -79,26 +79,6 @@ func (g *Gate) watchRepliers() {
 			g.ways.slow.note(way{from: awaited, to: a.function}, waited, g.now, g.Log)
 		}
 	}
-}
-
-// waitOf returns the replier for which due timers of a function wait, and how long they have waited.
-// The duration is 0 if they wait for no replier.
-func (g *Gate) waitOf(a asker) (replier protocol.TypeName, waited time.Duration) {
-	number := g.Lane(a.function)
-	l := g.lanes[number]
-	if !g.byTime() {
-		if replier = l.awaitedFunction(); !g.ways.timers[a.function] || !slices.Contains(a.repliers, replier) {
-			return replier, 0
-		}
-		return replier, l.waited(g.now)
-	}
-	f := g.flows[number]
-	isHeld, isLive := f.waitedAt.Equal(g.now) || !l.heldSince.IsZero(), f.timers.watermark > g.resetAt.UnixMilli()
-	if replier = f.timers.awaitedSender(); !isHeld || !isLive || !slices.Contains(a.repliers, replier) {
-		f.replies = replyWait{}
-		return replier, 0
-	}
-	return replier, min(f.replies.extend(replier, g.now), g.now.Sub(time.UnixMilli(f.timers.watermark)))
 }
 
 // replyWait is an unbroken wait of live timers for repliers, with backlogOrder: time.
@@ -154,4 +134,15 @@ func (l *lane) awaitedSender() (none protocol.TypeName) {
 		return sender.function
 	}
 	return sender.records.awaitedSender()
+}
+
+func (o *timeOrder) waitForReplier(a asker) (replier protocol.TypeName, waited time.Duration) {
+	f := o.flows[o.Lane(a.function)]
+	isHeld, isLive := f.waitedAt.Equal(o.now) || !f.records.heldSince.IsZero(), f.timers.watermark > o.resetAt.UnixMilli()
+	replier = f.timers.awaitedSender()
+	if !isHeld || !isLive || !slices.Contains(a.repliers, replier) {
+		f.replies = replyWait{}
+		return replier, 0
+	}
+	return replier, min(f.replies.extend(replier, o.now), o.now.Sub(time.UnixMilli(f.timers.watermark)))
 }

@@ -41,6 +41,10 @@ const (
 // tables is the lane in which readers wait.
 type tables struct {
 	lane
+	worker   *assignment
+	previews *previews
+	prover   *prover
+
 	loads     []*load                         // the oldest first; each reader has one at most
 	loaded    map[module.TopicPartition]int64 // the ends that loads have reached. They are committed, so no take-over changes them
 	watchedAt map[*task.Source]int64          // from where on the rows of these tables are known in each mailbox
@@ -59,10 +63,10 @@ type load struct {
 	written, movedAt, loggedAt time.Time
 }
 
-func (g *Gate) resetTables(names []string) {
-	ts, watchedAt := &g.tables, map[*task.Source]int64{}
-	for _, t := range g.tasks {
-		s := g.mailboxOf(t)
+func (ts *tables) resetTables(names []string) {
+	watchedAt := map[*task.Source]int64{}
+	for _, t := range ts.worker.tasks {
+		s := ts.worker.mailboxOf(t)
 		at, known := ts.watchedAt[s]
 		if !known || !slices.Equal(names, ts.topics) {
 			at = s.Next()
@@ -70,17 +74,17 @@ func (g *Gate) resetTables(names []string) {
 		watchedAt[s] = at
 	}
 	// The tasks are touched at once, because the offsets that a take-over has committed are guesses.
-	*ts = tables{loaded: ts.loaded, watchedAt: watchedAt}
+	*ts = tables{worker: ts.worker, previews: ts.previews, prover: ts.prover, loaded: ts.loaded, watchedAt: watchedAt}
 	ts.lane = lane{topics: names, indirect: names, measure: asStored + measure(fmt.Sprint(names)), rounds: 1, patient: true}
 }
 
 // rowsStored returns the offset below which the rows are stored in a mailbox that has just been cut.
-func (g *Gate) rowsStored(s *task.Source) int64 {
-	if at, known := g.tables.watchedAt[s]; len(g.tables.topics) == 0 || !known || s.Written() < at {
+func (ts *tables) rowsStored(s *task.Source) int64 {
+	if at, known := ts.watchedAt[s]; len(ts.topics) == 0 || !known || s.Written() < at {
 		return 0
 	}
 	offset := s.WatchedPosition()
-	if p := g.preview; p != nil && offset == s.Next() && p.rows[s.Partition] <= offset {
+	if p := ts.previews.preview; p != nil && offset == s.Next() && p.rows[s.Partition] <= offset {
 		return max(offset, p.ends[s.Partition])
 	}
 	return offset
@@ -99,17 +103,8 @@ func (g *Gate) Load(ended chan<- struct{}, written time.Time) {
 }
 
 // proceedLoads begins a look if one is due. It returns when it has to be called again, or else latest.
-func (g *Gate) proceedLoads(latest time.Time) time.Time {
-	ts, now := &g.tables, g.now
-	if (len(ts.topics) > 0 || g.byTime()) && now.Sub(ts.touchedAt) >= recommitEvery {
-		ts.touchedAt = now
-		for _, t := range g.tasks {
-			t.Rows.Touch()
-		}
-	}
-	if g.byTime() {
-		g.endLateLoads()
-	}
+func (ts *tables) proceedLoads(latest time.Time) time.Time {
+	now := ts.worker.now
 	if len(ts.loads) == 0 || ts.looking {
 		return latest
 	}
@@ -117,15 +112,15 @@ func (g *Gate) proceedLoads(latest time.Time) time.Time {
 	if at := ts.lookedAt.Add(pause(now.Sub(oldest.at), quickestLooks)); at.After(now) {
 		return earlier(latest, at)
 	}
-	q := Question{Topics: ts.topics, Mailbox: g.Mailbox, Partitions: g.Partitions, OfGroup: oldest.listed}
+	q := Question{Topics: ts.topics, Mailbox: ts.worker.Mailbox, Partitions: ts.worker.Partitions, OfGroup: oldest.listed}
 	if oldest.listed && now.Sub(oldest.movedAt) >= probeAfter {
 		q.probes, oldest.movedAt = slices.Clone(oldest.committed), now
 	}
 	asking := slices.Clone(ts.loads) // the answer may be older than the records of a later load
 	ts.looking, ts.lookedAt = true, now
-	g.LookAtTables(q, func(a *Answer) {
+	ts.worker.LookAtTables(q, func(a *Answer) {
 		ts.looking, ts.last = false, a
-		ts.loads = slices.DeleteFunc(ts.loads, func(l *load) bool { return slices.Contains(asking, l) && g.advanceLoad(l, a) })
+		ts.loads = slices.DeleteFunc(ts.loads, func(l *load) bool { return slices.Contains(asking, l) && ts.advanceLoad(l, a) })
 	})
 	return latest
 }
@@ -141,42 +136,42 @@ func (g *Gate) Shrunk(a *Answer) (names []string) {
 }
 
 // advanceLoad moves a load on, and reports whether it has ended.
-func (g *Gate) advanceLoad(l *load, a *Answer) bool {
-	ts, goals := &g.tables, a.goals()
+func (ts *tables) advanceLoad(l *load, a *Answer) bool {
+	goals := a.goals()
 	if !l.listed || !lower(l.ends, a) || !lower(l.committed, a) {
-		l.proof = *g.newProof(&ts.lane, l.moment, true, goals)
+		l.proof = *ts.prover.newProof(&ts.lane, l.moment, true, goals)
 		l.committed = slices.DeleteFunc(l.committed, func(to goal) bool { return to.end == ts.loaded[to.TopicPartition] })
 		l.ends, l.listed = slices.Clone(l.committed), !slices.ContainsFunc(l.committed, goal.isUnknown)
 	}
 	if len(l.ends) > 0 {
-		g.advance(&ts.lane, &l.proof, a, goals[g.Mailbox])
+		ts.prover.advance(&ts.lane, &l.proof, a, goals[ts.worker.Mailbox])
 	}
 	if len(l.committed) > 0 {
-		g.noteWait(l, a)
+		ts.noteWait(l, a)
 		return false
 	}
 	for _, to := range l.ends {
 		ts.loaded[to.TopicPartition] = to.end
 	}
 	if !l.loggedAt.IsZero() {
-		g.Log.Info("the tables are loaded, and other topics are read", "waited", time.Since(l.at).Round(time.Millisecond).String())
+		ts.worker.Log.Info("the tables are loaded, and other topics are read", "waited", time.Since(l.at).Round(time.Millisecond).String())
 	}
 	close(l.ended)
 	return true
 }
 
 // noteWait finds out whether a load has moved, and logs a long one.
-func (g *Gate) noteWait(l *load, a *Answer) {
+func (ts *tables) noteWait(l *load, a *Answer) {
 	var behind int64
 	for _, to := range l.committed {
-		behind += to.end - g.tables.told(a, to)
+		behind += to.end - ts.told(a, to)
 	}
 	if behind != l.behind {
 		l.behind, l.movedAt = behind, time.Now()
 	}
 	if time.Since(l.at) >= control.LongWait && time.Since(l.loggedAt) >= logLoadEvery {
 		l.loggedAt = time.Now()
-		g.Log.Warn("other topics wait for a table", "tables", l.tables(), "why", g.tables.why(l))
+		ts.worker.Log.Warn("other topics wait for a table", "tables", l.tables(), "why", ts.why(l))
 	}
 }
 
@@ -239,4 +234,27 @@ func (ts *tables) hindrances() []control.Hindrance {
 		Advice: "They go on when the table is loaded. If it does not move, see the other problems, and whether all workers have the same module. " +
 			"To go on without it, remove first: true",
 	}}
+}
+
+// recommit lets idle partitions commit now and then.
+func (ts *tables) recommit() {
+	if ts.worker.now.Sub(ts.touchedAt) >= recommitEvery {
+		ts.touchedAt = ts.worker.now
+		for _, t := range ts.worker.tasks {
+			t.Rows.Touch()
+		}
+	}
+}
+
+// endLateLoads ends the loads that have taken Margin. No watermark counts as the present that is
+// older than their records, so these now come behind the earlier rows by their times. A longer wait
+// might never end, because a row may be waiting for the records before it.
+func (ts *tables) endLateLoads(inBacklog func(*lane) bool) {
+	ts.loads = slices.DeleteFunc(ts.loads, func(l *load) bool {
+		late := ts.worker.now.Sub(l.at) > Margin || ts.worker.now.Sub(l.written) > Margin && slices.ContainsFunc(ts.worker.lanes, inBacklog)
+		if late {
+			close(l.ended)
+		}
+		return late
+	})
 }

@@ -164,7 +164,8 @@ func (g *topology) waysAmong(t topic) (all []way) {
 		for _, from := range slices.Backward(t.reaches[:i]) {
 			all = append(all, way{from: from, to: to})
 			_, unsorted := g.timesOutAcross(t, from, to)
-			if broken = broken || unsorted; !broken {
+			broken = broken || unsorted
+			if !broken {
 				break
 			}
 		}

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -22,6 +21,8 @@ type way struct {
 
 // ways has what the worker has seen under one version of the module.
 type ways struct {
+	*assignment
+	sorts      bool // a way matters also to a function without timers, because its messages are sorted
 	module     *module.Module
 	seen       map[way]bool
 	last       way
@@ -30,62 +31,44 @@ type ways struct {
 	slow       slowRepliers
 }
 
-func (g *Gate) resetWays(m *module.Module) {
-	if g.ways.module != m {
-		g.ways = ways{module: m, seen: map[way]bool{}, timers: map[protocol.TypeName]bool{}}
-		g.Undeclared.Set(0)
+func (ws *ways) resetWays(m *module.Module, sorts bool) {
+	if ws.module != m {
+		*ws = ways{assignment: ws.assignment, sorts: sorts, module: m, seen: map[way]bool{}, timers: map[protocol.TypeName]bool{}}
+		ws.Undeclared.Set(0)
 	}
 }
 
-// Answered notes where a call sends messages. The call must not be applied yet.
-func (g *Gate) Answered(c *task.Call, e *task.Effects) {
-	if g.wait == 0 || g.whole != nil {
+func (ws *ways) noteWay(w way) {
+	ws.last = w
+	if ws.seen[w] || len(ws.seen) >= mostWays || w.to.Namespace == protocol.HTTPNamespace {
 		return
 	}
-	if g.byTime() {
-		g.age(c, e.Messages)
-	}
-	for i := range e.Messages {
-		if w := (way{c.Origin(0).Topic, c.Target.Type, e.Messages[i].Target.Type}); w != g.ways.last {
-			g.noteWay(w)
-		}
-	}
-	for i := range e.Delayed {
-		g.noteTimers(e.Delayed[i].To.Type)
-	}
-}
-
-func (g *Gate) noteWay(w way) {
-	g.ways.last = w
-	if g.ways.seen[w] || len(g.ways.seen) >= mostWays || w.to.Namespace == protocol.HTTPNamespace {
-		return
-	}
-	g.ways.seen[w] = true
+	ws.seen[w] = true
 	leadsToSender := func(t topic) bool { return t.name == w.topic || w.topic == "" && slices.Contains(t.reaches, w.from) }
-	first := slices.IndexFunc(g.topics, leadsToSender)
-	declared := slices.ContainsFunc(g.topics, func(t topic) bool { return leadsToSender(t) && slices.Contains(t.reaches, w.to) })
-	if first >= 0 && !declared && w.from != w.to && !g.isTimedOut(w.from, w.to) {
-		w.topic = g.topics[first].name
-		g.ways.unreported = append(g.ways.unreported, w)
-		g.reportWays()
+	first := slices.IndexFunc(ws.topics, leadsToSender)
+	declared := slices.ContainsFunc(ws.topics, func(t topic) bool { return leadsToSender(t) && slices.Contains(t.reaches, w.to) })
+	if first >= 0 && !declared && w.from != w.to && !ws.isTimedOut(w.from, w.to) {
+		w.topic = ws.topics[first].name
+		ws.unreported = append(ws.unreported, w)
+		ws.reportWays()
 	}
 }
 
 // noteTimers notes that a function gets delayed messages.
-func (g *Gate) noteTimers(fn protocol.TypeName) {
-	if !g.ways.timers[fn] && len(g.ways.timers) < mostWays {
-		g.ways.timers[fn] = true
-		g.reportWays()
+func (ws *ways) noteTimers(fn protocol.TypeName) {
+	if !ws.timers[fn] && len(ws.timers) < mostWays {
+		ws.timers[fn] = true
+		ws.reportWays()
 	}
 }
 
-func (g *Gate) reportWays() {
-	g.ways.unreported = slices.DeleteFunc(g.ways.unreported, func(w way) bool {
-		if merges := g.byTime() && g.Lane(w.to) > 0; !g.ways.timers[w.to] && !merges {
+func (ws *ways) reportWays() {
+	ws.unreported = slices.DeleteFunc(ws.unreported, func(w way) bool {
+		if merges := ws.sorts && ws.Lane(w.to) > 0; !ws.timers[w.to] && !merges {
 			return false
 		}
-		g.Undeclared.Inc()
-		g.Log.Warn("records reach a function on a way that the module does not declare, so they may be overtaken after an outage",
+		ws.Undeclared.Inc()
+		ws.Log.Warn("records reach a function on a way that the module does not declare, so they may be overtaken after an outage",
 			"topic", w.topic, "through", w.from.String(), "function", w.to.String(), "remedy", "add "+w.to.String()+" to reaches of the topic")
 		return true
 	})
