@@ -6,13 +6,14 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/horizon/topology"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
 // assignment is what all owners read. Only now changes between two resets.
 type assignment struct {
 	Config
-	topology
+	topology.Graph
 	tableTopics []string
 	wait        time.Duration // timersWait; 0: messages fire by the clock
 	tasks       []*task.Task

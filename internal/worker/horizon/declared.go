@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/horizon/topology"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -19,7 +20,7 @@ func DeclaredCycles(m *module.Module) (notes []module.Problem) {
 			positions[in.SourceName(t.Topic)] = t.Position
 		}
 	}
-	g := &flowGraph{assignment: &assignment{topology: topologyOf(m)}}
+	g := &flowGraph{assignment: &assignment{Graph: topology.Of(m)}}
 	g.makeFlows()
 	for _, f := range g.flows {
 		if len(f.returning) == 0 {

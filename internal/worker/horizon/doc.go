@@ -30,7 +30,7 @@
 //
 // A topic partition that does not move is left out after timersWait (stalls.go). The backlog that other functions have in a mailbox is passed over (mailbox.go).
 //
-// Timers do not wait for the functions that they time out (topology.go). Any other replier that makes
+// Timers do not wait for the functions that they time out (package topology). Any other replier that makes
 // them late is reported (repliers.go).
 //
 // With backlogOrder: time, the same proofs carry a watermark (watermark.go) through a graph of the

@@ -203,7 +203,7 @@ func (d *driver) answer(q Question) *Answer {
 		}
 	}
 	if q.OfGroup {
-		a.Read = positions(q, slices.Collect(maps.Keys(a.Ends)), d.offsets)
+		a.Read = positionsOf(q, slices.Collect(maps.Keys(a.Ends)), d.offsets)
 	}
 	return a
 }

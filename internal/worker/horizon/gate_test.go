@@ -108,7 +108,7 @@ func (p *pair) answer(q Question, done func(*Answer)) {
 	maps.DeleteFunc(a.Ends, func(tp module.TopicPartition, _ int64) bool {
 		return tp.Topic != q.Mailbox && !slices.Contains(q.Topics, tp.Topic)
 	})
-	a.Read = positions(q, slices.Collect(maps.Keys(a.Ends)), p.offsets)
+	a.Read = positionsOf(q, slices.Collect(maps.Keys(a.Ends)), p.offsets)
 	done(a)
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/horizon/positions"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/sources"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -31,9 +32,9 @@ type Question struct {
 
 // Answer is what a look has found.
 type Answer struct {
-	Read map[module.TopicPartition]Position // as it was committed BEFORE the ends were listed
-	Ends map[module.TopicPartition]int64    // of all partitions of the topics and of the mailbox
-	Err  error                              // why an end is unknown
+	Read map[module.TopicPartition]positions.Position // as it was committed BEFORE the ends were listed
+	Ends map[module.TopicPartition]int64              // of all partitions of the topics and of the mailbox
+	Err  error                                        // why an end is unknown
 	// Outage says that the application's cluster does not work, so that no single partition is to blame.
 	Outage bool
 	// Grown says that a topic has partitions that the worker does not know yet.
@@ -126,7 +127,7 @@ func (c Clusters) fetch(ctx context.Context, q Question, a *Answer) {
 	if err != nil {
 		a.Err, a.Outage = err, !kafka.Denied(err)
 	}
-	a.Read = positions(q, all, offsets)
+	a.Read = positionsOf(q, all, offsets)
 }
 
 // probe passes over the end of a partition whose last records compaction has removed. No reader is told of those offsets, so no position reaches them.

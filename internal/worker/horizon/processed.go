@@ -7,6 +7,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/horizon/positions"
 )
 
 // mostHops is through how many other functions a record is followed. There has to be a bound, because functions may send each other messages without end.
@@ -100,7 +101,7 @@ func (p *processed) offset(s *task.Source) int64 {
 	if offset, is := p.done[s]; is {
 		return offset
 	}
-	return nothingYet
+	return positions.NothingYet
 }
 
 // wakeAt returns when the wait needs a look or the next one begins, if that is before latest. Each

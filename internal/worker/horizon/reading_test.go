@@ -10,6 +10,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/horizon/positions"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -32,10 +33,10 @@ func TestAnotherWorkerReadsWhatAnOwnerTells(t *testing.T) {
 				t.Errorf("a released version finds the worker %q in %s", worker, m)
 			}
 		}
-		found := positions(Question{Mailbox: "mailbox", Partitions: 1}, all, offsets)
+		found := positionsOf(Question{Mailbox: "mailbox", Partitions: 1}, all, offsets)
 		for i, s := range owner.Sources() {
-			want := Position{Offset: s.Next(), Done: offsets[all[i]].At, Throttled: g.telling.throttled[s], Commit: "w/1"}
-			want.entries = found[all[i]].entries
+			want := positions.Position{Offset: s.Next(), Done: offsets[all[i]].At, Throttled: g.telling.throttled[s], Commit: "w/1"}
+			want.Entries = found[all[i]].Entries
 			if found[all[i]] != want {
 				t.Errorf("%v is at %+v, want %+v", all[i], found[all[i]], want)
 			}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/horizon/topology"
 )
 
 // A timer waits for the replies to earlier messages. That is right for a deadline and wrong for a
@@ -69,14 +70,14 @@ func (list slowRepliers) notes(now time.Time) (notes []control.Note) {
 
 // watchRepliers is called in each step of the loop.
 func (g *Gate) watchRepliers() {
-	for _, a := range g.askers {
-		if named, declared := g.timesOut[a.function]; declared && len(named) == 0 || g.progress.whole != nil {
+	for _, a := range g.Askers {
+		if named, declared := g.TimesOut[a.Function]; declared && len(named) == 0 || g.progress.whole != nil {
 			continue
 		}
 		// A wait that has begun with these tasks is the backlog of a stop or a failover.
 		awaited, waited := g.waitOf(a)
-		if waited > slowReply && g.now.Sub(g.resetAt) > waited+slowReply && !g.isBehind(g.lanes[g.Lane(a.function)]) {
-			g.ways.slow.note(way{from: awaited, to: a.function}, waited, g.now, g.Log)
+		if waited > slowReply && g.now.Sub(g.resetAt) > waited+slowReply && !g.isBehind(g.lanes[g.Lane(a.Function)]) {
+			g.ways.slow.note(way{from: awaited, to: a.Function}, waited, g.now, g.Log)
 		}
 	}
 }
@@ -115,7 +116,7 @@ func (l *lane) findSlowElsewhere(a *Answer) (none protocol.TypeName) {
 	}
 	for _, to := range l.proofs[0].committed {
 		for _, fn := range l.through.repliers {
-			if a.Read[to.TopicPartition].entry(to.TopicPartition, l.through.heldBy(fn)) != "" {
+			if a.Read[to.TopicPartition].Entry(to.TopicPartition, l.through.heldBy(fn)) != "" {
 				return fn
 			}
 		}
@@ -136,11 +137,11 @@ func (l *lane) awaitedSender() (none protocol.TypeName) {
 	return sender.records.awaitedSender()
 }
 
-func (o *timeOrder) waitForReplier(a asker) (replier protocol.TypeName, waited time.Duration) {
-	f := o.flows[o.Lane(a.function)]
+func (o *timeOrder) waitForReplier(a topology.Asker) (replier protocol.TypeName, waited time.Duration) {
+	f := o.flows[o.Lane(a.Function)]
 	isHeld, isLive := f.waitedAt.Equal(o.now) || !f.records.heldSince.IsZero(), f.timers.watermark > o.resetAt.UnixMilli()
 	replier = f.timers.awaitedSender()
-	if !isHeld || !isLive || !slices.Contains(a.repliers, replier) {
+	if !isHeld || !isLive || !slices.Contains(a.Repliers, replier) {
 		f.replies = replyWait{}
 		return replier, 0
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/horizon/positions"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/reading"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -75,7 +76,7 @@ func (ts *tables) resetTables(names []string) {
 	}
 	// The tasks are touched at once, because the offsets that a take-over has committed are guesses.
 	*ts = tables{worker: ts.worker, previews: ts.previews, prover: ts.prover, loaded: ts.loaded, watchedAt: watchedAt}
-	ts.lane = lane{topics: names, indirect: names, measure: asStored + measure(fmt.Sprint(names)), rounds: 1, patient: true}
+	ts.lane = lane{topics: names, indirect: names, measure: positions.AsStored + measure(fmt.Sprint(names)), rounds: 1, patient: true}
 }
 
 // rowsStored returns the offset below which the rows are stored in a mailbox that has just been cut.

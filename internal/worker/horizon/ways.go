@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/horizon/topology"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -44,11 +45,13 @@ func (ws *ways) noteWay(w way) {
 		return
 	}
 	ws.seen[w] = true
-	leadsToSender := func(t topic) bool { return t.name == w.topic || w.topic == "" && slices.Contains(t.reaches, w.from) }
-	first := slices.IndexFunc(ws.topics, leadsToSender)
-	declared := slices.ContainsFunc(ws.topics, func(t topic) bool { return leadsToSender(t) && slices.Contains(t.reaches, w.to) })
-	if first >= 0 && !declared && w.from != w.to && !ws.isTimedOut(w.from, w.to) {
-		w.topic = ws.topics[first].name
+	leadsToSender := func(t topology.Topic) bool {
+		return t.Name == w.topic || w.topic == "" && slices.Contains(t.Reaches, w.from)
+	}
+	first := slices.IndexFunc(ws.Topics, leadsToSender)
+	declared := slices.ContainsFunc(ws.Topics, func(t topology.Topic) bool { return leadsToSender(t) && slices.Contains(t.Reaches, w.to) })
+	if first >= 0 && !declared && w.from != w.to && !ws.IsTimedOut(w.from, w.to) {
+		w.topic = ws.Topics[first].Name
 		ws.unreported = append(ws.unreported, w)
 		ws.reportWays()
 	}
