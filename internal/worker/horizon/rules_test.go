@@ -155,7 +155,7 @@ func TestAStallCountsOnlyWhileItIsWatched(t *testing.T) {
 	script(t, byArrival(orders), func(d *driver, w *worker) {
 		w.blockTimer(orders)
 		d.pass(time.Second)
-		time.Sleep(time.Minute)
+		time.Sleep(10 * time.Second)
 		d.firesAfter(time.Second, "the time in which the worker was frozen counts as a stall")
 	})
 }
