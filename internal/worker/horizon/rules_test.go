@@ -152,12 +152,23 @@ func TestAThrottledPartitionDoesNotStallWhileItsOwnerCommits(t *testing.T) {
 }
 
 func TestAStallCountsOnlyWhileItIsWatched(t *testing.T) {
-	script(t, byArrival(orders), func(d *driver, w *worker) {
-		w.blockTimer(orders)
-		d.pass(time.Second)
-		time.Sleep(10 * time.Second)
-		d.firesAfter(time.Second, "the time in which the worker was frozen counts as a stall")
-	})
+	for name, c := range map[string]struct{ look, pause time.Duration }{
+		"a pause between two looks": {pause: 2 * timersWait},
+		"a long look":               {look: longestLook + time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			script(t, byArrival(orders), func(d *driver, w *worker) {
+				w.blockTimer(orders)
+				d.pass(time.Second)
+				d.expect(len(w.answers) == 1, "no look is under way")
+				time.Sleep(c.look)
+				w.answers[0]()
+				w.answers = nil
+				time.Sleep(c.pause)
+				d.firesAfter(time.Second, "the time in which the worker was frozen counts as a stall")
+			})
+		})
+	}
 }
 
 func TestAProofFollowsALogThatIsCutOff(t *testing.T) {
