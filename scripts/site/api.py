@@ -11,6 +11,7 @@ TASKS = {
         "Declare functions": "App Topic Function",
         "Handle a message": "Context MessageInfo Address Headers Tick Value typename TOMBSTONE",
         "Keep state": "State Map Range Window",
+        "Write to a database": "Record once",
         "Refuse or postpone a message": "InvalidMessage Busy",
         "Call services and answer web clients": "Service Request Answer WebRequest",
         "Use steps and workflows": "step_key StepFunction StepAttempt WorkflowFunction",

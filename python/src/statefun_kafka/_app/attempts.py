@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import contextvars
 import hashlib
 import inspect
@@ -20,6 +19,7 @@ from .._codec.invalid import short
 from .._codec.write import Unfit, to_json
 from .._wire.protobuf import RequestError
 from . import capacity
+from .batch_threads import BatchThreads
 from .capacity import Capacity
 from .executor_jobs import ExecutorJobs, watch_executors
 from .hooks import Hooks
@@ -42,7 +42,7 @@ from .steps import (
     class_names,
     read_attempt,
 )
-from .threads import Threads
+from .threads import in_thread
 
 _KEPT_SECONDS = 60.0  # for which a repeated request gets the report of an attempt that has ended
 _KEPT_BYTES = 32 << 20  # of all such reports
@@ -58,7 +58,6 @@ _LONGEST_ERROR = 1000
 _SPARE_DEPTH = 200  # A result is read within a journal, and deeper in the stack than it is written.
 
 _key = contextvars.ContextVar[str]("step_key")
-_threads = Threads()
 
 
 def step_key() -> str:
@@ -79,6 +78,7 @@ class Attempts:
         self._hooks = hooks
         self._capacities: dict[str, Capacity] = {}
         self._got_stuck = asyncio.Event()
+        self.batch_threads = BatchThreads(self._got_stuck.set)
         self._heartbeat: asyncio.TimerHandle | None = None  # one for all attempts, because most end before it
         self._ended: OrderedDict[bytes, tuple[float, bytes]] = OrderedDict()  # reports with their times, the oldest first
         self._ended_bytes = 0
@@ -114,8 +114,9 @@ class Attempts:
         return partial(self._leave, digest, listener)
 
     def stuck(self) -> str:
-        """Names the steps that this process can run no more. It is empty for a healthy process."""
-        return "\n".join(each.refusal() for each in self._capacities.values() if each.is_stuck())
+        """Names the steps and the batch functions that this process can run no more. It is empty for a healthy process."""
+        steps = [each.refusal() for each in self._capacities.values() if each.is_stuck()]
+        return "\n".join([*steps, *self.batch_threads.refusals().values()])
 
     async def until_stuck(self) -> None:
         while not self.stuck():
@@ -223,7 +224,7 @@ class Attempts:
             async with timeout:
                 if inspect.iscoroutinefunction(call):
                     return await call(), None
-                thread = self._in_thread(call)
+                thread = in_thread(call)
                 value, error = await asyncio.shield(thread)
                 return (await value if inspect.isawaitable(value) else value), error  # A decorator may hide an async def.
         except BaseException as error:  # also SystemExit, which would end the server
@@ -244,24 +245,6 @@ class Attempts:
                 listeners.end_code()
                 await asyncio.wait(threads, timeout=capacity.GRACE)
         return None, raised
-
-    def _in_thread(self, call: Callable[[], Any]) -> asyncio.Future[list[Any]]:
-        """The future gets a result and an exception. It cannot raise the exception, which may be a StopIteration."""
-        future, context = self.loop.create_future(), contextvars.copy_context()
-        result: list[Any] = [None, None]
-
-        def job() -> None:
-            try:
-                result[0] = context.run(call)
-            except BaseException as error:
-                result[1] = error
-
-        def done() -> None:
-            with contextlib.suppress(RuntimeError):  # The server has stopped.
-                self.loop.call_soon_threadsafe(future.set_result, result)
-
-        _threads.run(job, done)
-        return future
 
 
 def _returned(step: Declaration, value: Any) -> Report:

@@ -5,9 +5,9 @@ A server of functions has no such requests, so one restart of the database would
 """
 
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import Future
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from typing import Any
 
 from .log import is_new_failure, log
@@ -16,6 +16,18 @@ from .log import is_new_failure, log
 def is_loaded() -> bool:
     """Whether connections can exist. Another thread may be halfway through importing Django."""
     return hasattr(sys.modules.get("django.db"), "connections") and sys.modules["django.conf"].settings.configured
+
+
+@contextmanager
+def as_in_a_request() -> Iterator[None]:
+    """Surrounds the program's code in a thread."""
+    shared_thread.close_broken()  # The code may call asyncio.run.
+    close_old()
+    close_broken()
+    try:
+        yield
+    finally:
+        close_old()
 
 
 def close_old() -> None:

@@ -27,6 +27,8 @@ _tag_reader = lru_cache(maxsize=4096)(tag_reader)
 
 def encode_message(message: Any, app: App, receiver: Bound | None) -> bytes:
     """The message as a TypedValue without headers. Of a receiver in another program nothing is known but that it reads JSON."""
+    if receiver is not None and receiver.batch:  # The message would wait for good.
+        raise TypeError(f"{receiver.name} takes only records, and no message or reply: publish to its topic")
     cls: Any = message.__class__  # for a state with unread fields, type would give a subclass
     try:
         if receiver is None or cls in _UNCHECKED:
@@ -76,7 +78,7 @@ def _readable_for(receiver: Bound, name: bytes, message: Any) -> bytes:
     cls: Any = type(message)
     data = exact_json(message, sorts=False)
     if name not in receiver.takes:  # a workflow reads a reply with the class of its step
-        return readable_json(message) if receiver.takes_batches else data
+        return readable_json(message) if receiver.is_workflow else data
 
     def decode(data: bytes) -> Any:
         try:

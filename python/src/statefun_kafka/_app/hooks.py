@@ -51,11 +51,7 @@ class Hooks:
         return partial(self._in_task if inspect.iscoroutinefunction(call) else self._in_thread, call, StepAttempt(step, key, number))
 
     def _in_thread(self, call: Callable[[], Any], attempt: StepAttempt) -> Any:
-        django_connections.shared_thread.close_broken()  # The step may call asyncio.run.
-        django_connections.close_old()
-        django_connections.close_broken()
-        with ExitStack() as stack:
-            stack.callback(django_connections.close_old)
+        with django_connections.as_in_a_request(), ExitStack() as stack:
             for hook in self._hooks:
                 if isinstance(manager := _checked(hook(attempt)), AbstractContextManager):
                     raised = stack.enter_context(_Unsuppressed())

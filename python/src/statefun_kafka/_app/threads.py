@@ -1,10 +1,14 @@
-"""The threads of steps that block."""
+"""The threads of steps and batch functions that block."""
 
 from __future__ import annotations
 
+import asyncio
+import contextlib
+import contextvars
 import threading
 from collections.abc import Callable
 from queue import Empty, SimpleQueue
+from typing import Any
 
 _IDLE = 60.0  # seconds without work, after which a thread ends
 
@@ -35,3 +39,26 @@ class Threads:
         self._idle.release()
         done()
         return True
+
+
+_threads = Threads()
+
+
+def in_thread(call: Callable[[], Any]) -> asyncio.Future[list[Any]]:
+    """The future gets a result and an exception. It cannot raise the exception, which may be a StopIteration."""
+    loop = asyncio.get_running_loop()
+    future, context = loop.create_future(), contextvars.copy_context()
+    result: list[Any] = [None, None]
+
+    def job() -> None:
+        try:
+            result[0] = context.run(call)
+        except BaseException as error:
+            result[1] = error
+
+    def done() -> None:
+        with contextlib.suppress(RuntimeError):  # The server has stopped.
+            loop.call_soon_threadsafe(future.set_result, result)
+
+    _threads.run(job, done)
+    return future

@@ -210,7 +210,11 @@ def ingress_topics(app: App) -> dict[str, dict[str, Any]]:
     """The topics of the module, by their names. A worker reads a topic once, so all its functions have to agree on how."""
     functions = app.functions()
     names = dict.fromkeys(name for bound in functions for name in bound.topics)
-    return {name: _shared(name, {bound.name: bound.topics[name] for bound in functions if name in bound.topics}) for name in names}
+    topics = {name: _shared(name, {bound.name: bound.topics[name] for bound in functions if name in bound.topics}) for name in names}
+    for name, keys in topics.items():
+        if batches := [bound.batch for bound in functions if bound.batch and name in bound.topics]:
+            keys["batches"] = batches
+    return topics
 
 
 def _shared(name: str, by_function: dict[str, Subscription]) -> dict[str, Any]:

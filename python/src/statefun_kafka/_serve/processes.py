@@ -198,7 +198,7 @@ class Pool:
 
     async def _replace_stuck(self, worker: Worker) -> None:
         """The stuck process serves its functions and other steps until the new one is there."""
-        log.error("stuck threads have all places of a step, so their process is replaced")
+        log.error("stuck threads have all places of a step or a batch function, so their process is replaced")
         while worker in self._workers:
             if await self.grow():
                 surplus = worker if worker in self._workers else self._workers[-1]  # One that has ended meanwhile has a successor.

@@ -44,7 +44,7 @@ def serve_alone(load: Callable[[], Handler], host: str, port: int, token_file: s
         if signalled.is_set() or serving.done():
             await serving
             return
-        log.error("stuck threads have all places of a step, so this process starts again")
+        log.error("stuck threads have all places of a step or a batch function, so this process starts again")
         with listener.dup() as kept:
             await serving
             if not signalled.is_set():

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import random
 from collections import OrderedDict, deque
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Mapping
 from datetime import datetime
 from functools import lru_cache
 from typing import NamedTuple
@@ -47,7 +47,7 @@ class Queued(NamedTuple):
 
 
 class Queues:
-    """Without a seed, messages are delivered in the order of their arrival, and singly unless their function has prefetch."""
+    """Without a seed, messages come in the order of their arrival, and singly unless their function has prefetch or takes batches."""
 
     def __init__(self, seed: int | None, may_forget: Callable[[], bool]) -> None:
         """In an application that may forget addresses, a timer without a token can be cancelled too."""
@@ -68,21 +68,26 @@ class Queues:
         if message.token:
             self._by_token.setdefault((way.target, message.token), []).append((way, message))
 
-    def take(self, held: Collection[bytes], prefetching: Collection[bytes]) -> tuple[bytes, list[Queued]] | None:
-        """Chooses an address of a function that is not held, and removes its next batch."""
+    def take(
+        self, held: Collection[bytes], prefetching: Collection[bytes], sizes: Mapping[bytes, int]
+    ) -> tuple[bytes, list[Queued]] | None:
+        """Chooses an address of a function that is not held, and removes its next batch. Sizes has those of App.batch."""
         oldest = self._oldest(held)
         if oldest is None:
             return None
         first = oldest if self._random is None else self._draw(self._random, self._ways, held)
-        batch = [self._pop(first)]
+        batch, limit = [self._pop(first)], sizes.get(head_of(first.target))
         if self._random is not None:
-            size = 1 + self._random.randrange(_LARGEST_BATCH)
+            size = 1 + self._random.randrange(min(limit or _LARGEST_BATCH, _LARGEST_BATCH))
             while len(batch) < size and (ways := self._by_target.get(first.target)):
                 way = self._draw(self._random, ways, held)
                 next_one = self._ways[way][0]
                 if next_one.token or (next_one.due and way.sender == way.target and self._may_forget()):  # the batch may cancel it
                     break
                 batch.append(self._pop(way))
+        elif limit:
+            while len(batch) < limit and first in self._ways:
+                batch.append(self._pop(first))
         elif not first.sender and head_of(first.target) in prefetching:
             while len(batch) < _FULL_BATCH and self._oldest(held) == first:
                 batch.append(self._pop(first))

@@ -19,6 +19,7 @@ from .._app.features import FORGET
 from .._app.messages import (
     FIRED,
     ID,
+    KEY,
     MILLISECOND,
     OFFSET,
     PARTITION,
@@ -44,6 +45,7 @@ from ..workflow._definition import Definition
 from . import _web
 from ._answer import Answer as CallAnswer
 from ._answer import Delayed, Expiration, Sent, read_answer, read_value, write_call
+from ._batches import Partitions
 from ._loops import complete, in_step_thread, refuse_other_loop
 from ._maps import Maps, PastMapLimit, Rounds, check_changes
 from ._order import OrderWarnings
@@ -64,6 +66,9 @@ _WAKE = b"statefun.workflow/Wake"
 
 # Stands before the request for a step, which waits among the messages. No message begins so.
 _STEP = b"step"
+
+_SAME_CALL = "use ctx.now() and ctx.random() in place of the time and of random numbers or ids"
+_SAME_BATCH = "publish and send for all records, not only for those that once gives, and use neither the clock nor random numbers"
 
 # The topic of a record for which the test names none.
 DEFAULT_TOPIC = "test"
@@ -127,6 +132,7 @@ class Worker:
         self._specs: dict[bytes, dict[bytes, tuple[str, Expiration]]] = {}
         self._states: dict[tuple[bytes, bytes], _State] = {}
         self._maps = Maps()
+        self._partitions = Partitions()
         self._calls: Counter[bytes] = Counter()  # by the function
         self._outputs = Outputs(deployment)
         self._outside: list[tuple[bytes, SentMessage]] = []
@@ -142,6 +148,7 @@ class Worker:
         self._order_warnings = OrderWarnings(self._app)
         self._own = {function_head(name) for name in self._names}
         self._prefetching = {head for head, bound in self._app._functions.items() if bound.prefetch}
+        self._batch_sizes = {head: bound.batch["size"] for head, bound in self._app._functions.items() if bound.batch}
         self._steps = {each.egress for each in self._app.steps.values()}
 
     def _put(
@@ -160,6 +167,8 @@ class Worker:
         head = self._app._head(to)
         if head not in self._own:
             raise LookupError(f"the test does not run {to!r}")
+        if head in self._batch_sizes:
+            id, added_headers = self._partitions.id(topic), added_headers or header(KEY, id.encode() or None)
         if not id:
             raise ValueError("a message needs an id to go to")
         if message is None and not sender:
@@ -176,6 +185,8 @@ class Worker:
         place = {TOPIC: topic, PARTITION: "0", OFFSET: str(self._count - 1), TIMESTAMP: moment}
         if sender or message_id:
             place = {ID: message_id or f"test/{self._count}", SENT: moment}
+        elif head in self._batch_sizes:
+            place |= self._partitions.next_place(head, topic)
         value += b"".join(header(name, text.encode()) for name, text in place.items()) + exact_time(microseconds(written or self.now))
         target = address(head, id)
         self._queue(Way(target, address(function_head(sender.function), sender.id)) if sender else Way(target, topic=topic), value)
@@ -232,7 +243,7 @@ class Worker:
     def _deliver(self) -> None:
         """Calls functions until there is nothing to deliver at this time."""
         for _ in range(_MOST_CALLS):
-            taken = self._queues.take(self._held, self._prefetching)
+            taken = self._queues.take(self._held, self._prefetching, self._batch_sizes)
             if taken is None:
                 return
             target, batch = taken
@@ -320,16 +331,17 @@ class Worker:
         """
         specs, rounds = self._specs.setdefault(head_of(target), {}), Rounds()
         refusal = f"a worker refuses the answer of {read_address(target)[0]}"
+        is_batch = head_of(target) in self._batch_sizes
+        if is_batch and self._repeat and (half := len(batch) // 2):  # After a crash, a worker may cut the records differently.
+            self._run(write_call(target, {}, batch[:half]))
         while True:
             body = write_call(target, self._sent_states(target, rounds, len(batch)), batch)
             self._calls[head_of(target)] += 1
             data = self._run(body)
             answer = read_answer(data)
             if self._repeat and read_answer(self._run(body)) != answer:
-                raise AssertionError(
-                    f"{read_address(target)[0]} answers the same call differently when it is repeated: "
-                    "use ctx.now() and ctx.random() in place of the time and of random numbers or ids"
-                )
+                advice = _SAME_BATCH if is_batch else _SAME_CALL
+                raise AssertionError(f"{read_address(target)[0]} answers the same call differently when it is repeated: {advice}")
             if answer.wanted:
                 del batch[rounds.add(answer.wanted) or len(batch) :]
                 continue
@@ -344,7 +356,7 @@ class Worker:
             check_answer_size(self._deployment, data, len(batch))
             outputs = [each for each in answer.outputs if each[0] not in self._steps]  # The request for a step need not fit a record.
             check_answer(self._deployment, self._names, self._app.services, target, answer._replace(outputs=outputs))
-        if not isinstance(self._handler, App):
+        if is_batch or not isinstance(self._handler, App):
             answer = _identified(answer, MessageInfo(read_address(target)[0], batch[0][1]))
         self._apply(target, specs, answer)
         if answer.states.get(b"journal") and (workflow := self._workflow(target)):
@@ -466,7 +478,7 @@ class Worker:
 
     def _is_workflow(self, target: bytes) -> bool:
         bound = self._app._functions.get(head_of(target))
-        return bound is not None and bound.takes_batches
+        return bound is not None and bound.is_workflow
 
 
 def _date(due: int, value: bytes) -> datetime:
