@@ -17,6 +17,9 @@ import (
 // message of a window sets a timer for the rest of that window and the grace. So a window closes
 // although no further message comes, and old messages get the rest of their window to arrive.
 //
+// A large value is slower if it has its own MarshalJSON or a field with `json:"-"`, or if the program
+// wraps Invoke: it is then stored after each message.
+//
 // All durations are whole milliseconds. The function needs the feature map-state.
 type Windows[M, V any] struct {
 	// Message is the type of the messages.
@@ -44,6 +47,9 @@ type Windows[M, V any] struct {
 	// logged. The replies of functions of the same [Handler] are dropped too, unless they have the
 	// type Message.
 	Result func(ctx *Context, window Window[V]) error
+	// Parts gives each new window a [Window.Part], so that a message after Keep replaces no total.
+	// Messages then need a [Context.MessageID].
+	Parts bool
 }
 
 // A Window is a result of [Windows]: the value of the messages from Start up to, but not including,
@@ -57,6 +63,10 @@ type Window[V any] struct {
 	Revision int `json:"revision"`
 	// Final is false for an early result. A late message can still correct a final result.
 	Final bool `json:"final"`
+	// Part is the id of the message that began the stored window, or empty if that began without
+	// [Windows.Parts]. After Keep, a late message begins a new part, with the zero value and revision
+	// 0. Keep the highest revision of each part, and combine the parts.
+	Part string `json:"part,omitempty"`
 }
 
 const (

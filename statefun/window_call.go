@@ -17,11 +17,18 @@ type windowFunction[M, V any] struct {
 	Windows[M, V]
 	store      *windowStore
 	namedReply sync.Once
+	namedEarly sync.Once
 	code       uintptr // of the Invoke that Windows.Function returns
 	mayChange  bool    // V may not come back from JSON as it was
 }
 
+const (
+	shortWait    = time.Minute
+	westmostZone = 12 * time.Hour // A live message seems so old if its local time is labelled as UTC.
+)
+
 var (
+	errNoID        = errors.New("the message has no id, which Windows.Parts needs: let the ingress forward headers. In a test, use statefuntest.Forwarded")
 	errNoHeaders   = errors.New("the message has no timestamp: set Windows.Time, or let the ingress forward headers. In a test, use statefuntest.Forwarded")
 	errNoTimestamp = errors.New("the timestamp of the message is missing or after the year 9999: producers must write milliseconds")
 	errNoTime      = errors.New("the time is missing")
@@ -54,7 +61,10 @@ func (f *windowFunction[M, V]) invoke(ctx *Context, m Message) error {
 		e := windows.find(key)
 		needsTimer := e == nil || e.Skipped
 		if e == nil {
-			e = windows.begin(ctx, key)
+			e, err = f.begin(ctx, windows, key)
+			if err != nil {
+				return err
+			}
 		} else if e.Skipped {
 			e.Replaced++
 		}
@@ -63,6 +73,7 @@ func (f *windowFunction[M, V]) invoke(ctx *Context, m Message) error {
 			// A delay counts from the arrival, so old messages too get the rest of their window to arrive.
 			rest := time.Duration(key.End-millis) * time.Millisecond
 			ctx.SendAfter(rest+f.Grace, ctx.Self(), windowTimerType.Of(windowTimer{windowKey: key, Revision: e.Revision, Final: true}))
+			f.warnOfWait(ctx, key, rest)
 		}
 		if f.Early > 0 && !e.Early {
 			e.Early = true
@@ -73,6 +84,31 @@ func (f *windowFunction[M, V]) invoke(ctx *Context, m Message) error {
 		}
 	}
 	return f.release(ctx, windows)
+}
+
+// begin opens a window. A closed one keeps its part, or readers would count it under two names.
+func (f *windowFunction[M, V]) begin(ctx *Context, windows *heldWindows[V], key windowKey) (*windowEntry, error) {
+	e := windows.begin(ctx, key)
+	if _, wasClosed := windows.fromClosed[key]; wasClosed || !f.Parts {
+		return e, nil
+	}
+	e.Part = ctx.MessageID()
+	if e.Part == "" {
+		return nil, errNoID
+	}
+	return e, nil
+}
+
+// warnOfWait names Early once, if a window opens long after its end: its wait looks like a standstill.
+func (f *windowFunction[M, V]) warnOfWait(ctx *Context, key windowKey, rest time.Duration) {
+	end := time.UnixMilli(key.End).UTC()
+	if f.Early > 0 || rest <= shortWait || ctx.Now().Sub(end) < min(f.Size, westmostZone) {
+		return
+	}
+	f.namedEarly.Do(func() {
+		ctx.call.logger.Warn("an old message has opened a window whose result may have to wait: for early results, set Windows.Early",
+			"window", ctx.Self().Type, "end", end, "wait", rest+f.Grace)
+	})
 }
 
 // drops reports whether a message of another type than Message is a response or a reply. No code is

@@ -40,6 +40,7 @@ type windowEntry struct {
 	Value    json.RawMessage `json:"value"`
 	Skipped  bool            `json:"skipped,omitempty"`  // the closing timer was skipped, so the value has had no final result
 	Replaced int             `json:"replaced,omitempty"` // how many closing timers, besides the last, can still be replayed
+	Part     string          `json:"part,omitempty"`     // the id of the first message, if the window began with Parts
 }
 
 // A windowStore is the states of one function with windows.

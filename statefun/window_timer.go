@@ -95,7 +95,10 @@ func (f *windowFunction[M, V]) fire(ctx *Context, windows *loadedWindows, e *win
 	if err != nil {
 		return err
 	}
-	result := Window[V]{Start: time.UnixMilli(e.Start).UTC(), End: time.UnixMilli(e.End).UTC(), Value: value, Revision: e.Revision, Final: final}
+	result := Window[V]{
+		Start: time.UnixMilli(e.Start).UTC(), End: time.UnixMilli(e.End).UTC(),
+		Value: value, Revision: e.Revision, Final: final, Part: e.Part,
+	}
 	e.Revision, e.Early = e.Revision+1, false
 	if final {
 		e.Skipped, e.Replaced = false, 0

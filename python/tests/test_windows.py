@@ -4,7 +4,7 @@ import json
 import random
 from collections import Counter, defaultdict
 from contextlib import nullcontext
-from dataclasses import dataclass, field
+from dataclasses import asdict, dataclass, field
 from datetime import UTC, datetime, timedelta
 from operator import attrgetter
 from typing import Any
@@ -15,6 +15,7 @@ from zoneinfo import ZoneInfo
 import pytest
 
 import statefun_kafka as sf
+from statefun_kafka._app.features import MAP_STATE
 from statefun_kafka._app.windows.call import WindowCall
 from statefun_kafka.testing import TestKit
 
@@ -117,6 +118,95 @@ def test_early_results_follow_changes_at_most_once_in_their_time():
     kit.send(DRIVER, "ada", Fare(NOW))
     assert results(kit, 9 * MINUTE) == [], "the timer from before the close has counted"
     assert [each[2:] for each in results(kit, HOUR)] == [(4, 2, False), (4, 3, True)]
+
+
+@pytest.mark.parametrize("keep", [timedelta(), HOUR])
+def test_the_parts_of_a_window_have_each_record_once(keep):
+    app = taxi(parts=True, keep=keep, every=30 * MINUTE, early=7 * MINUTE)
+    for seed in range(4):
+        chance, kit, wanted, found = random.Random(seed), TestKit(app, seed=seed, repeat=True), Counter(), Counter()
+        for _ in range(60):
+            fare = Fare(OLD + chance.randrange(8) * 30 * MINUTE, chance.randrange(1 << 30))
+            kit.produce("fares", fare, key="ada")
+            wanted.update({fare.paid_at: fare.tip, fare.paid_at - 30 * MINUTE: fare.tip})
+            kit.advance(chance.choice([0, 0, 0, 10, 90]) * MINUTE)
+        kit.advance(DAY)
+        rows = sorted((each.json() for each in kit.published("tips")), key=lambda row: row["revision"])
+        table = {(row["start"], row["part"]): row["value"]["cents"] for row in rows}
+        for (start, _), cents in table.items():
+            found[datetime.fromisoformat(start)] += cents
+        assert found == wanted, seed
+        assert len(table) > len(wanted)
+
+
+def test_a_window_keeps_the_part_with_which_it_began():
+    kit, seen = TestKit(taxi()), []
+    for parts, hours in [(False, 2), (True, 48), (True, 2), (True, 2), (False, 48), (True, 2)]:
+        kit.deploy(taxi(parts=parts, then=lambda ctx, window: seen.append((window.value.cents, getattr(window, "part", None)))))
+        kit.produce("fares", Fare(OLD), key="ada")
+        kit.advance(hours * HOUR)
+    second, third = seen[2][1], seen[5][1]
+    assert second != third
+    assert second.startswith(f"{DRIVER}/fares/0/")
+    assert seen == [(1, None), (2, ""), (1, second), (2, second), (3, second), (1, third)]
+
+
+def test_without_parts_results_and_stored_windows_have_no_such_field():
+    seen = []
+    kit = TestKit(taxi(then=lambda ctx, window: seen.append(window)))
+    kit.send(DRIVER, "ada", Fare(OLD))
+    assert '[{"start":-7200000,"end":-3600000,"revision":0,"early":false,"value":{"cents":1}}]' in repr(kit._states)
+    kit.advance(DAY)
+    assert seen == [sf.Window(OLD, OLD + HOUR, Tips(1))]
+    assert list(kit.published("tips")[0].json()) == list(asdict(seen[0])) == ["start", "end", "value", "revision", "final"]
+    with pytest.raises(AttributeError, match="parts=True"):
+        _ = seen[0].part
+
+
+@pytest.mark.parametrize(
+    ("settings", "age", "warnings"),
+    [({}, 3 * HOUR, 1), ({"size": DAY}, 2 * DAY, 1), ({}, HOUR, 0), ({"early": SECOND}, DAY, 0), ({"size": MINUTE}, DAY, 0)],
+)
+def test_the_log_names_early_once_if_an_old_window_waits(caplog, settings, age, warnings):
+    kit = TestKit(taxi(**settings), now=NOW)
+    for id in "ab":
+        kit.produce("fares", Fare(NOW - age), key=id)
+    assert caplog.text.count("early=") == warnings
+
+
+def test_at_a_worker_the_log_names_early_for_old_timestamps_too(caplog, monkeypatch):
+    monkeypatch.setattr("statefun_kafka._app.windows.bound.offer", Mock(get=lambda: MAP_STATE))
+    TestKit(taxi(time=None)).produce("fares", Fare(), key="ada", timestamp=datetime(2020, 1, 1, tzinfo=UTC))
+    assert "ended at 2020-01-01T01:00:00+00:00, and its result may take 1:00:05" in caplog.text
+
+
+@pytest.mark.parametrize("order", ["arrival", "time"])
+@pytest.mark.parametrize(
+    ("name", "date", "hours"),
+    [
+        ("Europe/Berlin", "2026-03-29", 23),
+        ("Europe/Berlin", "2026-10-25", 25),
+        ("America/Los_Angeles", "2026-03-08", 23),
+        ("America/Los_Angeles", "2026-11-01", 25),
+    ],
+)
+def test_the_recipe_for_local_days_holds_when_the_clocks_change(caplog, order, name, date, hours):
+    zone, day, seen = ZoneInfo(name), datetime.fromisoformat(date), []
+
+    def note(ctx, window):
+        if ctx.id == "ada":
+            delay = ctx.now() - window.end.replace(tzinfo=zone) - 5 * SECOND
+            seen.append((window.start.replace(tzinfo=None), window.value.cents, window.revision, delay / HOUR))
+
+    app = taxi(order=order, size=DAY, time=lambda fare: fare.paid_at.astimezone(zone).replace(tzinfo=UTC), then=note)
+    kit = TestKit(app, now=(day - DAY).replace(tzinfo=zone).astimezone(UTC) + 30 * MINUTE)
+    for hour in range(24 + hours + 24):
+        for id in ("ada", f"new-{hour}"):
+            kit.produce("fares", Fare(kit.now), key=id)
+        kit.advance(HOUR)
+    changed = [(day, 23, 0, 1)] if hours == 23 else [(day, 24, 0, -1), (day, 25, 1, 0)]
+    assert seen == [(day - DAY, 24, 0, 0), *changed, (day + DAY, 24, 0, 0)]
+    assert "early=" not in caplog.text
 
 
 def tell(kit, *names, final=True, **fields):
@@ -391,6 +481,7 @@ def test_a_bug_makes_no_dead_letter(settings, text):
         ({"every": DAY}, "in no window"),
         ({"every": SECOND}, "change 3600 windows"),
         ({"early": DAY}, "first early result"),
+        ({"parts": 2}, "parts=2 is no bool"),
         ({"time": "paid_at"}, "is no function"),
         ({"value": int}, r"sf.Window\[VALUE\]"),
         ({"value": Fare}, "def add"),

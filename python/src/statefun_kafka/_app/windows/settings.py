@@ -1,4 +1,4 @@
-"""The durations of @app.window, and the windows that a time falls into."""
+"""The settings of @app.window, and the windows that a time falls into."""
 
 from __future__ import annotations
 
@@ -17,7 +17,12 @@ _FIRST_DATE = (datetime.min.replace(tzinfo=UTC) - EPOCH) // MILLISECOND
 class Settings:
     """All durations are in milliseconds. Without early results, early is 0."""
 
-    def __init__(self, size: timedelta, every: timedelta | None, grace: timedelta, keep: timedelta, early: timedelta | None) -> None:
+    def __init__(
+        self, size: timedelta, every: timedelta | None, grace: timedelta, keep: timedelta, early: timedelta | None, parts: bool
+    ) -> None:
+        if not isinstance(parts, bool):
+            raise TypeError(f"parts={parts!r} is no bool: write parts=True, or leave it out")
+        self.parts = parts
         self.size = _milliseconds("size", size, least=1)
         self.every = self.size if every is None else _milliseconds("every", every, least=1)
         self.grace = _milliseconds("grace", grace, least=0)

@@ -29,6 +29,7 @@ class Entry(msgspec.Struct, gc=False, omit_defaults=True):
     value: msgspec.Raw = msgspec.Raw()
     skipped: bool = False  # whether the closing timer was skipped, so that the value has had no final result
     replaced: int = 0  # how many closing timers, besides the last, can still be replayed
+    part: str = ""  # the id of the first message, if the window began with parts=True
 
 
 class Timer(msgspec.Struct, gc=False):

@@ -28,6 +28,23 @@ class Window(Generic[V]):
     final: bool = True
     """False for an early result. A late message can still correct a final result."""
 
+    @property
+    def part(self) -> str:
+        """With parts=True, the id of the message that began the stored window.
+
+        After keep, a late message begins a new part, with an empty value and revision 0. Keep the
+        highest revision of each part, and combine the parts. A window that began without parts=True
+        has the part "".
+        """
+        raise AttributeError("this result has no part: give @app.window parts=True")
+
+
+@dataclass(frozen=True)
+class WindowWithPart(Window[V]):
+    """Only here is the part a field, so that other results have no such key in their JSON."""
+
+    part: str = ""
+
 
 class Adds(Protocol[Added]):
     """The value of a window."""
