@@ -170,6 +170,7 @@ TOOLS: dict[str, sf.StepFunction[..., Item]] = {"look_up": look_up, "describe": 
 async def agent(wf: Workflow, name: str) -> None:
     assert_type(await wf.run(look_up, name, limit=2), Item)
     assert_type(await wf.run(describe.named("again"), name), Item)
+    assert_type(await wf.run(describe.shared("tenant"), name), Item)
     assert_type(await wf.run(TOOLS[name], name), Item)
     assert_type(look_up(name), Item)
     assert_type(await describe(name), Item)

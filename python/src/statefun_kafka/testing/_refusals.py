@@ -15,7 +15,7 @@ from typing import Any
 from urllib.parse import unquote_to_bytes
 
 from .._app.features import TOMBSTONE_TYPE
-from .._app.messages import ID, KEY, OFFSET, PARTITION, SENT, TIMESTAMP, TOPIC
+from .._app.messages import ID, KEY, LONGEST_SHARE, OFFSET, PARTITION, SENT, TIMESTAMP, TOPIC
 from .._app.service import Service
 from .._wire.maps import CHANGES, LONGEST_KEY, read_changes
 from .._wire.protobuf import fields, read_address, read_headers
@@ -33,7 +33,6 @@ _ROW = 1 << 10  # what a row adds to a state or a message
 _OUTBOX = 4 << 10  # what a row adds to a request
 _MOST_STATES = 20_000
 _LONGEST_PATH = 8 << 10
-_LONGEST_SHARE = 256
 _MOST_DECODINGS = 8
 
 _REQUEST_KEYS = ("path", "method", "headers", "json", "text", "base64", "tag", "key", "answer", "share")
@@ -305,8 +304,8 @@ def _check_request(deployment: Deployment, data: bytes) -> None:
         raise Refused(f"method: {request['method']!r:.100} is none that can be sent; use one of {', '.join(_METHODS)}")
     if "key" in request and not re.fullmatch("[!-~]{1,255}", request["key"]):
         raise Refused(f"key: {request['key']!r:.100} becomes a header, so it needs 1 to 255 letters of ASCII, digits and signs, no spaces")
-    if (size := len(request.get("share", "").encode(errors="surrogatepass"))) > _LONGEST_SHARE:
-        raise Refused(f"share: it has {size} bytes, {_LONGEST_SHARE} are allowed")
+    if (size := len(request.get("share", "").encode(errors="surrogatepass"))) > LONGEST_SHARE:
+        raise Refused(f"share: it has {size} bytes, {LONGEST_SHARE} are allowed")
     if len(bodies := [key for key in ("json", "text", "base64") if key in request]) > 1:
         raise Refused(f"{' and '.join(bodies)}: there is one body: leave out all but one")
     seen: set[str] = set()
