@@ -24,6 +24,7 @@ func (r *reader) check() {
 	}
 	if clean {
 		r.bindRouters()
+		checkBatches(r)
 	}
 	r.identify()
 	r.clusters()

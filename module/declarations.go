@@ -172,6 +172,8 @@ func sameSetting(key string, own, code any) bool {
 		had := len(all)
 		maps.Copy(all, named)
 		return len(all) == had && (len(named) > 0 || had == 0)
+	case "batches":
+		return maps.Equal(listedBatches(own), listedBatches(code))
 	case "origins", "targets", "read":
 		return maps.Equal(setOf(own), setOf(code))
 	}

@@ -15,7 +15,7 @@ func hasOptionalKeys(m *module.Module) bool {
 		in := &m.Ingresses[i]
 		for j := range in.Topics {
 			t := &in.Topics[j]
-			if t.Format.Key == module.KeyRegistry && t.ForwardHeaders && (!t.ID.IsZero() || t.Routes != nil || in.Routed) {
+			if t.Format.Key == module.KeyRegistry && t.ForwardHeaders && (!t.ID.IsZero() || t.Routes != nil || in.Routed || len(t.Batches) > 0) {
 				return true
 			}
 		}
