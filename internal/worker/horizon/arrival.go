@@ -1,9 +1,11 @@
 package horizon
 
 import (
+	"slices"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/task/timers"
+	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
 // arrivalOrder keeps timers and expiry behind the horizons. Records do not wait for it.
@@ -14,18 +16,19 @@ type arrivalOrder struct {
 	prover   *prover
 	ways     *ways
 
-	readAheadAt time.Time // when the next messages of the tasks were read last
-	dueSoon     time.Time // until then a message is about to be due
-	expired     bool      // a state had expired when the tasks were last told of the horizons
+	horizons    []*horizon // by the numbers of the lanes
+	readAheadAt time.Time  // when the next messages of the tasks were read last
+	dueSoon     time.Time  // until then a message is about to be due
+	expired     bool       // a state had expired when the tasks were last told of the horizons
 }
 
 // horizon returns the last proven moment of a lane, or the present if that moment is recent.
 func (o *arrivalOrder) horizon(number int, partition int32, nowMillis int64) timers.Horizon {
-	l := o.lanes[number]
+	l := o.horizons[number]
 	if !l.checked {
-		o.prover.complete(l)
+		o.prover.complete(&l.series)
 		l.checked, l.usedAt = true, o.now
-		l.open = l.proven != nil && o.now.Sub(l.proven.at) <= Margin && !o.isBehind(l)
+		l.open = l.proven != nil && o.now.Sub(l.proven.at) <= Margin && !o.isBehind(&l.series)
 	}
 	switch {
 	case l.open:
@@ -64,8 +67,39 @@ func (o *arrivalOrder) readAhead(again time.Time) (time.Time, error) {
 		o.readAheadAt, again = o.now, earlier(again, o.now.Add(lookEvery))
 		if is {
 			o.ways.noteTimers(fn)
-			o.lanes[o.Lane(fn)].usedAt, o.dueSoon = o.now, o.now.Add(lookEvery)
+			o.horizons[o.Lane(fn)].usedAt, o.dueSoon = o.now, o.now.Add(lookEvery)
 		}
 	}
 	return again, nil
+}
+
+func (o *arrivalOrder) nextLook(l *horizon) (at time.Time, wanted bool) {
+	switch {
+	case !l.heldSince.IsZero():
+		return l.lookedAt.Add(pause(l.waited(o.now), lookEvery)), true
+	case o.now.Before(o.dueSoon) && o.now.Sub(l.usedAt) < activeFor:
+		return l.lookedAt.Add(lookEvery), true
+	case l.expires:
+		return l.lookedAt.Add(Margin), true
+	}
+	return l.lookedAt.Add(slowestLooks), l.ignores // so that operators learn when the partition works again
+}
+
+func (o *arrivalOrder) looked(l *horizon, p *proof, a *Answer, mailboxes []goal) {
+	l.ignores = slices.ContainsFunc(o.stalls.ignored(), func(tp module.TopicPartition) bool {
+		return tp.Topic == o.Mailbox || slices.Contains(l.topics, tp.Topic)
+	})
+	o.prover.looked(&l.series, p, a, mailboxes)
+	l.slowElsewhere = l.findSlowElsewhere(a)
+}
+
+// waited returns how long the oldest message of the lane has waited at most.
+func (l *horizon) waited(now time.Time) time.Duration {
+	switch {
+	case l.heldSince.IsZero():
+		return 0
+	case l.proven != nil && l.proven.at.After(l.heldSince):
+		return now.Sub(l.proven.at)
+	}
+	return now.Sub(l.heldSince)
 }

@@ -17,7 +17,9 @@ type assignment struct {
 	tableTopics []string
 	wait        time.Duration // timersWait; 0: messages fire by the clock
 	tasks       []*task.Task
-	lanes       []*lane // the first is for the functions that no topic names
+	sorting     *topology.Flows // nil, unless records are sorted by time
+	proving     []*series       // of all horizons, or of all watermarks
+	lanes       []*series       // the one that holds each lane. The first lane has the functions that no topic names
 	laneOf      map[protocol.TypeName]int
 
 	now, resetAt time.Time
@@ -57,7 +59,7 @@ func (a *assignment) hasAllDirectly() bool {
 }
 
 // isBehind reports whether a backlog has appeared that the last proof may not know of.
-func (a *assignment) isBehind(l *lane) bool {
+func (a *assignment) isBehind(l *series) bool {
 	for _, t := range a.tasks {
 		for _, s := range t.Sources() {
 			if s.Behind > 0 && slices.Contains(l.topics, s.Topic) {

@@ -75,7 +75,7 @@ func (o *timeOrder) timersWait(f *flow) bool { return o.now.Sub(f.waitedAt) < ti
 // returnedWithinWorker needs no round trip, if a cycle only leads to other ids of its function and one
 // worker has them all. The messages then go straight into their queues.
 func (o *timeOrder) returnedWithinWorker(number int) int64 {
-	if !o.flows[number].ownIDsOnly || !o.hasAllDirectly() {
+	if !o.flows[number].OwnIDsOnly || !o.hasAllDirectly() {
 		return eventtime.None
 	}
 	at := o.now.UnixMilli()
@@ -88,29 +88,25 @@ func (o *timeOrder) returnedWithinWorker(number int) int64 {
 // isJammed reports whether a cycle has stood still for timersWait while a limit stops the reading. The
 // records behind its timers may have filled that limit, and so keep out what the timers wait for.
 func (o *timeOrder) isJammed(f *flow) bool {
-	isDown := func(number int) bool { return number > 0 && o.Readers.IsDown(o.flows[number].function) }
+	isDown := func(number int) bool { return number > 0 && o.Readers.IsDown(o.flows[number].Function) }
 	switch {
 	case o.now.Sub(f.timers.movedAt) <= o.wait:
 		f.jammed = false
-	case !f.jammed && o.timersWait(f) && o.Readers.IsFullOf(f.function) && !slices.ContainsFunc(f.timers.senders, isDown):
+	case !f.jammed && o.timersWait(f) && o.Readers.IsFullOf(f.Function) && !slices.ContainsFunc(f.timers.senders, isDown):
 		f.jammed = true
 		o.Log.Warn("timers no longer wait for their cycle, because the messages behind them have filled a limit",
-			"function", f.function.String(), "waited", o.wait, "remedy", "raise limits.pending and limits.readBudget")
+			"function", f.Function.String(), "waited", o.wait, "remedy", "raise limits.pending and limits.readBudget")
 	}
 	return f.jammed
 }
 
 // settled returns the time before which a lane expects no message, not even after a turn of a cycle.
 func (o *timeOrder) settled(f *flow) int64 {
-	at := min(f.records.watermark, f.timers.watermark)
-	for _, sender := range f.senders {
-		at = min(at, o.flows[sender].timers.watermark)
+	at := min(f.records.millis, f.timers.millis)
+	for _, sender := range f.Senders {
+		at = min(at, o.flows[sender].timers.millis)
 	}
 	return at
-}
-
-func (g *flowGraph) closesCycle(from, to protocol.TypeName) bool {
-	return slices.Contains(g.flows[g.Lane(to)].returning, g.Lane(from)) && !g.isForwardWay(from, to)
 }
 
 // age gives later times to the messages that no watermark sorts. Otherwise an exchange that goes on and
@@ -119,10 +115,10 @@ func (o *timeOrder) age(c *task.Call, messages []protocol.Envelope) {
 	now, took := o.now.UnixMilli(), o.now.Sub(c.Began()).Milliseconds()
 	for i := range messages {
 		e := &messages[i]
-		own, returns := e.Target == c.Target, o.closesCycle(c.Target.Type, e.Target.Type)
+		own, returns := e.Target == c.Target, o.sorting.ClosesCycle(c.Target.Type, e.Target.Type)
 		wasLive := now-took-e.Time <= eventtime.Precision
 		switch {
-		case wasLive && (own || !returns && !o.isForwardWay(c.Target.Type, e.Target.Type)): // however long the call has taken
+		case wasLive && (own || !returns && !o.sorting.IsForwardWay(c.Target.Type, e.Target.Type)): // however long the call has taken
 			e.Time = now
 		case c.Origin(0).Topic != "":
 		case own:
@@ -136,20 +132,20 @@ func (o *timeOrder) age(c *task.Call, messages []protocol.Envelope) {
 // cycleNotes names the cycles that slow a backlog.
 func (o *timeOrder) cycleNotes() (list []control.Note) {
 	for _, f := range o.flows {
-		if len(f.returning) == 0 || f.slowFrom.IsZero() || o.now.Sub(f.slowFrom) < slowCycle || o.ways.slow.delay(f.function, o.now) {
+		if len(f.Returning) == 0 || f.slowFrom.IsZero() || o.now.Sub(f.slowFrom) < slowCycle || o.ways.slow.delay(f.Function, o.now) {
 			continue
 		}
 		var names []string
-		for _, number := range f.returning {
-			if fn := o.flows[number].function; fn != f.function && !slices.Contains(f.senders, number) {
+		for _, number := range f.Returning {
+			if fn := o.flows[number].Function; fn != f.Function && !slices.Contains(f.Senders, number) {
 				names = append(names, fn.String())
 			}
 		}
 		list = append(list, control.Note{
-			Kind: control.NoteCycle, What: "a cycle slows the backlog of " + f.function.String(), Since: f.slowFrom,
+			Kind: control.NoteCycle, What: "a cycle slows the backlog of " + f.Function.String(), Since: f.slowFrom,
 			Why: "its timers wait for earlier messages from " + strings.Join(append(names, "its other ids"), ", "),
 			Advice: fmt.Sprintf("If its timers need not wait for those, remove the last mention of %s from reaches of topic %s; "+
-				"in Python, give the sender sends_to=[…]", f.function, strings.Join(f.closedBy, " and ")),
+				"in Python, give the sender sends_to=[…]", f.Function, strings.Join(f.ClosedBy, " and ")),
 		})
 	}
 	return list

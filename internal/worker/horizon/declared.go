@@ -20,16 +20,14 @@ func DeclaredCycles(m *module.Module) (notes []module.Problem) {
 			positions[in.SourceName(t.Topic)] = t.Position
 		}
 	}
-	g := &flowGraph{assignment: &assignment{Graph: topology.Of(m)}}
-	g.makeFlows()
-	for _, f := range g.flows {
-		if len(f.returning) == 0 {
+	for _, f := range topology.FlowsOf(topology.Of(m)).Lanes {
+		if len(f.Returning) == 0 {
 			continue
 		}
 		notes = append(notes, module.Problem{
-			Position: positions[f.closedBy[0]],
+			Position: positions[f.ClosedBy[0]],
 			Message: m.Hide(fmt.Sprintf("%s is in a cycle by reaches of topic %s: if it has timers, they wait for the messages that come back, "+
-				"which slows a backlog down", f.function, strings.Join(f.closedBy, " and "))),
+				"which slows a backlog down", f.Function, strings.Join(f.ClosedBy, " and "))),
 			Hint: "if nothing needs to wait for them, remove its last mention from reaches; in Python, give the sender sends_to=[…]",
 		})
 	}

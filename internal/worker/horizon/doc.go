@@ -5,7 +5,8 @@
 // only, so the clocks of producers play no part. It begins with a look at the end offsets of the function's topics, and has these steps (proof.go):
 //
 //  1. The owner of each topic partition has come to that end, and has committed. Any record may be for an address of this worker, because nobody knows how
-//     producers partition. Owners tell beside the group's offsets how far they have come (reading.go). A worker that has all partitions skips this step.
+//     producers partition. Owners tell beside the group's offsets how far they have come (reading.go, package positions).
+//     A worker that has all partitions skips this step.
 //  2. For some rounds, the owners of all mailboxes come to the ends that those had after the step before.
 //  3. This worker has read its own topic partitions to their ends, and its mailboxes to the ends that they had after the second step.
 //
@@ -19,7 +20,8 @@
 //
 // A look reads what owners have told before it lists the ends. Otherwise it could see 8 and 40.
 //
-// Lanes differ in what counts as having come to an offset, which is their measure:
+// A lane is a group of functions that share a horizon (lanes.go). A look asks Kafka once for offsets (look.go).
+// Proofs differ in what counts as having come to an offset, which is their measure:
 //
 //	read       for a topic that feeds the function. It needs no rounds
 //	processed  for a topic that reaches it through other functions, with a round for each (processed.go)
@@ -34,9 +36,10 @@
 // them late is reported (repliers.go).
 //
 // With backlogOrder: time, the same proofs carry a watermark (watermark.go) through a graph of the
-// lanes (flow.go), and records wait for it too (order.go). Timers also wait for cycles (cycle.go).
+// lanes (topology.Flows), and records wait for it too (order.go). Timers also wait for cycles (cycle.go).
 // What still comes out of order is reported (late.go).
 //
-// Only gate.go chooses between the order of arrival (arrival.go) and that of time (order.go).
+// Only gate.go tests the mode of a worker. It chooses between the order of arrival (arrival.go) and
+// that of time (order.go), and tells the other types what follows from the mode.
 // Nothing is stored. All methods of Gate belong to the worker's loop.
 package horizon

@@ -22,15 +22,15 @@ func (o *arrivalOrder) watchExpiry(latest time.Time) (again time.Time) {
 	if expired == o.expired && o.now.Sub(o.prover.settledAt) < lookEvery {
 		return latest
 	}
-	for number, l := range o.lanes {
+	for number, l := range o.horizons {
 		l.expires = false
-		o.prover.complete(l)
+		o.prover.complete(&l.series)
 		for i := 0; i < len(o.tasks) && l.proven != nil; i++ {
 			o.tasks[i].Ordering.Settle(number, o.millisOf(l.proven, now))
 		}
 	}
 	for i := 0; i < len(o.tasks) && expired; i++ {
-		o.tasks[i].States.Expiring(func(fn protocol.TypeName) { o.lanes[o.Lane(fn)].expires = true })
+		o.tasks[i].States.Expiring(func(fn protocol.TypeName) { o.horizons[o.Lane(fn)].expires = true })
 	}
 	o.prover.settledAt, o.expired = o.now, expired
 	return latest

@@ -168,7 +168,7 @@ func (m *member) hasHorizon(fn protocol.TypeName) func() bool {
 	return func() bool {
 		l := m.lanes[m.Lane(fn)]
 		m.step()
-		m.look([]*lane{l})
+		m.look([]*series{l})
 		return l.proven != nil
 	}
 }
@@ -238,7 +238,7 @@ func TestAWatermarkWaitsForTheSendersOfAnotherWorker(t *testing.T) {
 			p.far.commit()
 			p.near.commit()
 		}
-		return p.near.lanes[p.near.Lane(order)].watermark > written
+		return p.near.timed.flows[p.near.Lane(order)].records.millis > written
 	}
 	p.endsWith(hasPassed, func() { p.far.read("payments", till) }, func() { p.far.process(till) })
 }

@@ -13,7 +13,7 @@ func TestAFunctionBehindACycleWaitsForTheHopOfTheReply(t *testing.T) {
 	for hops, reaches := range map[int][]protocol.TypeName{2: {check, bill}, 3: {check, bill, order}} {
 		g := New(Config{}).arrival
 		g.wait, g.Graph = time.Minute, topology.Graph{Topics: []topology.Topic{{Name: "payments", Targets: []protocol.TypeName{order}, Reaches: reaches}}}
-		if l := g.newLane(bill); l.rounds != hops || l.through.hops != hops {
+		if l := g.termsOfFunction(bill); l.rounds != hops || l.through.hops != hops {
 			t.Errorf("with reaches %v, %d rounds and %d hops are awaited, want %d", reaches, l.rounds, l.through.hops, hops)
 		}
 	}
@@ -26,7 +26,7 @@ func TestATimeoutLeavesOutItsReplierAlsoIfRecordsChooseTheirTargets(t *testing.T
 		Topics:   []topology.Topic{{Name: "routed", Reaches: []protocol.TypeName{check, quote, order}}},
 		TimesOut: map[protocol.TypeName][]protocol.TypeName{order: {quote}},
 	}
-	ofOrder, ofCheck := g.newLane(order).through, g.newLane(check).through
+	ofOrder, ofCheck := g.termsOfFunction(order).through, g.termsOfFunction(check).through
 	if ofOrder.follows(quote) || !ofOrder.follows(check) || !ofCheck.follows(quote) || ofOrder.measure == ofCheck.measure {
 		t.Errorf("the order waits for %q, and the check for %q", ofOrder.measure, ofCheck.measure)
 	}

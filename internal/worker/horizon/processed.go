@@ -26,6 +26,7 @@ type processed struct {
 	repliers  []protocol.TypeName // those of the functions that may reply to the lanes
 	measure   measure
 	hops      int
+	patient   bool // it also waits for the addresses that are in trouble
 
 	messages  *task.Awaited
 	done      map[*task.Source]int64
@@ -165,7 +166,7 @@ func (pr *progress) offsetsRead(p *processed) map[*task.Source]int64 {
 
 // isRoundOver gives up the addresses that are left when none of them has finished a message for timersWait.
 func (pr *progress) isRoundOver(p *processed) bool {
-	if p != pr.whole && pr.now.Sub(p.checkedAt) >= lookEvery {
+	if !p.patient && pr.now.Sub(p.checkedAt) >= lookEvery {
 		p.checkedAt = pr.now
 		p.began = p.began.Add(restPerTroubled * time.Duration(p.messages.LeaveOutTroubled(pr.now, pr.Readers.IsDown)))
 	}

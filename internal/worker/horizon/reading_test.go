@@ -18,7 +18,7 @@ func TestAnotherWorkerReadsWhatAnOwnerTells(t *testing.T) {
 	all := []module.TopicPartition{{Topic: "mailbox"}, {Topic: "in"}, {Topic: "a/b c;d:far-in"}, {Topic: "a/b c;d:far-in", Partition: 1}}
 	rapid.Check(t, func(t *rapid.T) {
 		g, owner := New(Config{}), task.New(task.Config{})
-		g.wait, g.telling.throttled = time.Minute, map[*task.Source]bool{}
+		g.texts.withOffsets, g.telling.throttled = true, map[*task.Source]bool{}
 		for i, tp := range all {
 			s := task.NewSource(tp.Topic, tp.Partition, [16]byte{}, state.Progress{Position: rapid.Int64Range(0, 1<<60).Draw(t, "position")})
 			s.Pass(s.Next() + rapid.Int64Range(0, 2).Draw(t, "read on"))
@@ -45,7 +45,7 @@ func TestAnotherWorkerReadsWhatAnOwnerTells(t *testing.T) {
 }
 
 func TestTheProofsOfALongBacklogAreFewAndSpreadOverIt(t *testing.T) {
-	l := &lane{}
+	l := &series{}
 	for second := range int64(3200) {
 		l.add(&proof{moment: &moment{at: time.Unix(second, 0)}})
 	}

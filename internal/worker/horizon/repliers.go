@@ -71,7 +71,7 @@ func (list slowRepliers) notes(now time.Time) (notes []control.Note) {
 // watchRepliers is called in each step of the loop.
 func (g *Gate) watchRepliers() {
 	for _, a := range g.Askers {
-		if named, declared := g.TimesOut[a.Function]; declared && len(named) == 0 || g.progress.whole != nil {
+		if named, declared := g.TimesOut[a.Function]; declared && len(named) == 0 {
 			continue
 		}
 		// A wait that has begun with these tasks is the backlog of a stop or a failover.
@@ -102,7 +102,7 @@ func (w *replyWait) extend(replier protocol.TypeName, now time.Time) time.Durati
 }
 
 // awaitedFunction returns the replier whose messages hold a horizon, here or on another worker.
-func (l *lane) awaitedFunction() (none protocol.TypeName) {
+func (l *horizon) awaitedFunction() (none protocol.TypeName) {
 	if l.through == nil {
 		return none
 	}
@@ -110,7 +110,7 @@ func (l *lane) awaitedFunction() (none protocol.TypeName) {
 }
 
 // findSlowElsewhere returns the replier that an owner names whom the oldest proof awaits.
-func (l *lane) findSlowElsewhere(a *Answer) (none protocol.TypeName) {
+func (l *horizon) findSlowElsewhere(a *Answer) (none protocol.TypeName) {
 	if l.through == nil || l.heldSince.IsZero() || len(l.proofs) == 0 {
 		return none
 	}
@@ -126,24 +126,24 @@ func (l *lane) findSlowElsewhere(a *Answer) (none protocol.TypeName) {
 
 // awaitedSender returns the function whose messages hold a watermark. A sender that only waits for
 // its own watermark is not the cause. The search ends, because senders form no cycle.
-func (l *lane) awaitedSender() (none protocol.TypeName) {
+func (l *watermark) awaitedSender() (none protocol.TypeName) {
 	if l.proven == nil || l.proven.sender == nil {
 		return none
 	}
 	sender := l.proven.sender
-	if sender.records.open || sender.records.watermark > l.watermark+slowReply.Milliseconds() {
-		return sender.function
+	if sender.records.open || sender.records.millis > l.millis+slowReply.Milliseconds() {
+		return sender.Function
 	}
 	return sender.records.awaitedSender()
 }
 
 func (o *timeOrder) waitForReplier(a topology.Asker) (replier protocol.TypeName, waited time.Duration) {
 	f := o.flows[o.Lane(a.Function)]
-	isHeld, isLive := f.waitedAt.Equal(o.now) || !f.records.heldSince.IsZero(), f.timers.watermark > o.resetAt.UnixMilli()
+	isHeld, isLive := f.waitedAt.Equal(o.now) || !f.records.heldSince.IsZero(), f.timers.millis > o.resetAt.UnixMilli()
 	replier = f.timers.awaitedSender()
 	if !isHeld || !isLive || !slices.Contains(a.Repliers, replier) {
 		f.replies = replyWait{}
 		return replier, 0
 	}
-	return replier, min(f.replies.extend(replier, o.now), o.now.Sub(time.UnixMilli(f.timers.watermark)))
+	return replier, min(f.replies.extend(replier, o.now), o.now.Sub(time.UnixMilli(f.timers.millis)))
 }

@@ -39,9 +39,9 @@ const (
 	logLoadEvery = time.Minute
 )
 
-// tables is the lane in which readers wait.
+// tables has the loads for which readers wait.
 type tables struct {
-	lane
+	terms
 	worker   *assignment
 	previews *previews
 	prover   *prover
@@ -50,7 +50,9 @@ type tables struct {
 	loaded    map[module.TopicPartition]int64 // the ends that loads have reached. They are committed, so no take-over changes them
 	watchedAt map[*task.Source]int64          // from where on the rows of these tables are known in each mailbox
 	last      *Answer
-	touchedAt time.Time
+	looking   bool
+
+	lookedAt, touchedAt time.Time
 }
 
 // load is the wait of one reader.
@@ -76,7 +78,7 @@ func (ts *tables) resetTables(names []string) {
 	}
 	// The tasks are touched at once, because the offsets that a take-over has committed are guesses.
 	*ts = tables{worker: ts.worker, previews: ts.previews, prover: ts.prover, loaded: ts.loaded, watchedAt: watchedAt}
-	ts.lane = lane{topics: names, indirect: names, measure: positions.AsStored + measure(fmt.Sprint(names)), rounds: 1, patient: true}
+	ts.terms = terms{topics: names, indirect: names, measure: positions.AsStored + measure(fmt.Sprint(names)), rounds: 1, patient: true}
 }
 
 // rowsStored returns the offset below which the rows are stored in a mailbox that has just been cut.
@@ -129,8 +131,8 @@ func (ts *tables) proceedLoads(latest time.Time) time.Time {
 // Shrunk returns the tables that end below what a load has reached.
 func (g *Gate) Shrunk(a *Answer) (names []string) {
 	for tp, end := range a.Ends {
-		if end < g.tables.loaded[tp] {
-			names = appendNew(names, tp.Topic)
+		if end < g.tables.loaded[tp] && !slices.Contains(names, tp.Topic) {
+			names = append(names, tp.Topic)
 		}
 	}
 	return names
@@ -140,12 +142,12 @@ func (g *Gate) Shrunk(a *Answer) (names []string) {
 func (ts *tables) advanceLoad(l *load, a *Answer) bool {
 	goals := a.goals()
 	if !l.listed || !lower(l.ends, a) || !lower(l.committed, a) {
-		l.proof = *ts.prover.newProof(&ts.lane, l.moment, true, goals)
+		l.proof = *ts.prover.newProof(&ts.terms, l.moment, true, goals)
 		l.committed = slices.DeleteFunc(l.committed, func(to goal) bool { return to.end == ts.loaded[to.TopicPartition] })
 		l.ends, l.listed = slices.Clone(l.committed), !slices.ContainsFunc(l.committed, goal.isUnknown)
 	}
 	if len(l.ends) > 0 {
-		ts.prover.advance(&ts.lane, &l.proof, a, goals[ts.worker.Mailbox])
+		ts.prover.advance(&ts.terms, &l.proof, a, goals[ts.worker.Mailbox])
 	}
 	if len(l.committed) > 0 {
 		ts.noteWait(l, a)
@@ -185,10 +187,10 @@ func (l *load) tables() (names []string) {
 		goals = l.ends
 	}
 	for _, to := range goals {
-		names = appendNew(names, to.Topic)
+		names = append(names, to.Topic)
 	}
 	slices.Sort(names)
-	return names
+	return slices.Compact(names)
 }
 
 // AwaitedTables returns the tables for which other topics have waited noticeably.
@@ -250,9 +252,9 @@ func (ts *tables) recommit() {
 // endLateLoads ends the loads that have taken Margin. No watermark counts as the present that is
 // older than their records, so these now come behind the earlier rows by their times. A longer wait
 // might never end, because a row may be waiting for the records before it.
-func (ts *tables) endLateLoads(inBacklog func(*lane) bool) {
+func (ts *tables) endLateLoads(inBacklog func() bool) {
 	ts.loads = slices.DeleteFunc(ts.loads, func(l *load) bool {
-		late := ts.worker.now.Sub(l.at) > Margin || ts.worker.now.Sub(l.written) > Margin && slices.ContainsFunc(ts.worker.lanes, inBacklog)
+		late := ts.worker.now.Sub(l.at) > Margin || ts.worker.now.Sub(l.written) > Margin && inBacklog()
 		if late {
 			close(l.ended)
 		}
