@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -55,6 +54,7 @@ type trouble struct {
 	down, full             bool // what the readers say of the slow function, and of all
 	frozen, uncommitted    *worker
 	outage, unanswered     bool
+	inTransit              bool // messages are on their way between the tasks of a worker
 	oldTimestamps          bool
 }
 
@@ -192,18 +192,19 @@ func (d *driver) checkLoad(began time.Time) {
 }
 
 func (d *driver) answer(q Question) *Answer {
-	a := &Answer{Ends: map[module.TopicPartition]int64{}, Outage: d.outage}
+	all := make([]module.TopicPartition, 0, partitions*(1+len(q.Topics)))
+	a := &Answer{Ends: make(map[module.TopicPartition]int64, cap(all)), Outage: d.outage}
 	for _, topic := range append([]string{q.Mailbox}, q.Topics...) {
 		for p := int32(0); p < partitions && topic != d.gone; p++ {
 			tp := partitionOf(topic, p)
-			a.Ends[tp] = int64(len(d.logs[tp]))
+			a.Ends[tp], all = int64(len(d.logs[tp])), append(all, tp)
 			if d.outage || topic == d.unlisted {
 				a.Ends[tp], a.Err = UnknownEnd, errors.New("no leader")
 			}
 		}
 	}
 	if q.OfGroup {
-		a.Read = positionsOf(q, slices.Collect(maps.Keys(a.Ends)), d.offsets)
+		a.Read = positionsOf(q, all, d.offsets)
 	}
 	return a
 }

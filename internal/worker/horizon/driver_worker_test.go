@@ -76,7 +76,7 @@ func newWorker(d *driver, name string) *worker {
 }
 
 func (w *worker) Direct(p int32) bool                         { return w.task(p) != nil }
-func (w *worker) InTransit() bool                             { return w.oneIn(20) }
+func (w *worker) InTransit() bool                             { return w.inTransit || w.oneIn(20) }
 func (w *worker) Sort(sorted, _ func(protocol.Envelope) bool) { w.sorted = sorted }
 func (w *worker) Reset()                                      { w.note("the sender is reset") }
 func (w *worker) IsDown(fn protocol.TypeName) bool            { return w.down && fn == w.slow }

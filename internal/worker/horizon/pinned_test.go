@@ -5,9 +5,11 @@ import (
 	"crypto/sha256"
 	"flag"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"regexp"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -143,16 +145,23 @@ func TestTextsAndBehaviourArePinned(t *testing.T) {
 }
 
 func trace(t *testing.T, m mode, seed uint64, wait time.Duration) (digest string, texts []string) {
-	var out bytes.Buffer
-	d := newDriver(t, m, wait, &out)
+	defer func() { // so that the tests still run which name the broken rule
+		if failure := recover(); failure != nil {
+			t.Fatalf("panic: %v\n%s", failure, debug.Stack())
+		}
+	}()
+	hash := sha256.New()
+	d := newDriver(t, m, wait, hash)
 	if *traceFolder != "" {
+		var out bytes.Buffer
+		d.out = io.MultiWriter(hash, &out)
 		defer func() { d.check(os.WriteFile(fmt.Sprint(*traceFolder, "/", m.name, "-", seed), out.Bytes(), 0o600)) }()
 	}
 	for _, p := range DeclaredCycles(d.module) {
 		d.note(p.Message, p.Hint)
 	}
 	d.run(seed)
-	return fmt.Sprintf("seed %d: %x", seed, sha256.Sum256(out.Bytes())), d.texts
+	return fmt.Sprintf("seed %d: %x", seed, hash.Sum(nil)), d.texts
 }
 
 var numbersOfText = regexp.MustCompile(`:\w+| \d+`)

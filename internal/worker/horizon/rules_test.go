@@ -269,6 +269,64 @@ func TestExpiryWaitsForTheCycleOfASender(t *testing.T) {
 	})
 }
 
+func TestALoadTakesNoAnswerThatIsOlderThanItself(t *testing.T) {
+	script(t, byArrival(orders, prices), func(d *driver, w *worker) {
+		w.beginLoad()
+		d.tick(lookEvery)
+		d.expect(len(w.answers) == 1, "no look is under way")
+		d.unread = "prices"
+		d.write(prices, 1)
+		w.beginLoad()
+		d.pass(time.Second)
+		d.expect(w.load != nil, "a load has ended by the ends that were listed before its row was written")
+	})
+}
+
+// Partition 0 stands for all partitions of a topic that could not be listed.
+func TestAProofIsGivenUpWhenAnUnknownEndBecomesKnown(t *testing.T) {
+	script(t, byArrival(orders), func(d *driver, w *worker) {
+		w.gate.Look = func(q Question, done func(*Answer)) {
+			w.look(q, func(a *Answer) { a.Unknown("orders", errAway); done(a) })
+		}
+		w.blockTimer(orders)
+		d.pass(time.Second)
+		w.gate.Look = w.look
+		d.firesAfter(time.Second, "a proof counts that has never seen the other partitions of its topic")
+	})
+}
+
+func TestNothingCountsAsProcessedWhileMessagesAreInTransit(t *testing.T) {
+	script(t, mode{routes: []route{payments}, whole: true}, func(d *driver, w *worker) {
+		d.inTransit = true
+		d.write(payments, 1)
+		w.setTimer(order)
+		d.firesAfter(time.Second, "the timer may have overtaken a message between two tasks")
+	})
+}
+
+func TestAWatermarkStopsBehindTheNextTimerOfADeadSender(t *testing.T) {
+	script(t, byTime(payments), func(d *driver, w *worker) {
+		w.setTimer(till)
+		w.commit(w.tasks)
+		d.frozen = w
+		d.pass(timersWait - time.Second)
+		d.expect(d.workers[1].horizonOf(order) < millisNow(), "the watermark has passed a timer that may still send a message")
+	})
+}
+
+// Such a task has not followed the reset, so its lanes may be those of another module.
+func TestATaskThatIsHandedOverPromisesNoTime(t *testing.T) {
+	script(t, byTime(payments), func(d *driver, w *worker) {
+		leaving := w.tasks
+		w.tasks = nil
+		w.reset()
+		w.commit(leaving)
+		a := d.answer(Question{Mailbox: "mailbox", Partitions: partitions, OfGroup: true})
+		told := a.earliest(w.gate.timed.flows[w.gate.Lane(till)], partitionOf("mailbox", 0))
+		d.expect(told == eventtime.None, "its last commit tells a time by its former lanes")
+	})
+}
+
 // Queues and buffers grow now and then, which the average rounds away.
 func TestAdmitLaneAndHorizonDoNotAllocate(t *testing.T) {
 	for _, m := range []mode{byArrival(orders, payments), byTime(orders, payments)} {

@@ -2,6 +2,7 @@ package topology
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
@@ -26,4 +27,43 @@ func TestTimersWaitForTheFunctionsInBetweenInTheOrderOfTheModule(t *testing.T) {
 			t.Errorf("%s: they wait for %v, want %v", name, got, c.want)
 		}
 	}
+}
+
+func TestRecordsWaitForSendersAndOnlyTimersForCycles(t *testing.T) {
+	// Each word is a topic: its target, and then what it reaches. The lanes are those for which b waits.
+	for name, c := range map[string]struct{ topics, timesOut, records, timers string }{
+		"a chain":                        {topics: "acb", records: "ac"},
+		"a chain of two topics":          {topics: "cb ac", records: "ac"},
+		"its own ids":                    {topics: "bb", timers: "b"},
+		"a reply":                        {topics: "bab", timers: "ab"},
+		"a timeout":                      {topics: "bab", timesOut: "a", timers: "b"},
+		"behind a cycle":                 {topics: "aa ab", records: "a", timers: "a"},
+		"the later topic closes a cycle": {topics: "ba ab", timers: "a"},
+	} {
+		graph := Graph{TimesOut: map[protocol.TypeName][]protocol.TypeName{{Name: "b"}: functionsOf(c.timesOut)}}
+		for word := range strings.FieldsSeq(c.topics) {
+			graph.Topics = append(graph.Topics, Topic{Name: word, Targets: functionsOf(word[:1]), Reaches: functionsOf(word[1:])})
+		}
+		g := FlowsOf(graph)
+		b := g.Lanes[g.LaneOf[protocol.TypeName{Name: "b"}]]
+		if records, timers := lettersOf(g, b.Senders), lettersOf(g, b.TimersAwait); records != c.records || timers != c.timers {
+			t.Errorf("%s: records wait for %q and timers for %q, want %q and %q", name, records, timers, c.records, c.timers)
+		}
+	}
+}
+
+func functionsOf(letters string) (all []protocol.TypeName) {
+	for _, letter := range letters {
+		all = append(all, protocol.TypeName{Name: string(letter)})
+	}
+	return all
+}
+
+func lettersOf(g *Flows, lanes []int) string {
+	var letters []string
+	for _, number := range lanes {
+		letters = append(letters, g.Lanes[number].Function.Name)
+	}
+	slices.Sort(letters)
+	return strings.Join(letters, "")
 }
