@@ -50,6 +50,11 @@
 //
 // [Windows] makes a function that adds up messages in tumbling or hopping windows, by the time in a field.
 //
+// # Batches and databases
+//
+// [Batches] makes a function that gets many records of one partition at once. With [Once], it writes
+// each of them to PostgreSQL or SQLite once.
+//
 // # Errors
 //
 // A function that returns an error, or panics, has had no effect at all; the runtime calls it again, by the policy of

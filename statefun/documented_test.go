@@ -15,7 +15,7 @@ import (
 // runnable example, under its own name, that of a function that makes it, or that of a method.
 func TestEveryTypeHasAnExample(t *testing.T) {
 	for path, without := range map[string]string{
-		".":            "Simple State EgressRecord", // names for what other types are
+		".":            "Simple State EgressRecord Tx", // names for what other types are
 		"statefuntest": "TB",
 	} {
 		p := documentation(t, path)

@@ -22,6 +22,10 @@
 // [statefun.TypedValue.WithHeaders] gives a message headers, and [Forwarded] the place of a Kafka record, as an ingress with
 // forwardHeaders does.
 //
+// # Batches
+//
+// [Harness.Produce] gives records to a function of [statefun.Batches]. With [Seed], it cuts and repeats the batches.
+//
 // # Maps
 //
 // A function gets the entries of a map as it does from a worker: it asks for them and is called again,

@@ -45,6 +45,7 @@ type Harness struct {
 	order       order
 	keepInvalid bool
 	deadLetters []DeadLetter
+	partitions  map[reading]*partition
 
 	queue   []message
 	timers  []timer // by time, and by order of sending among equals
@@ -88,6 +89,8 @@ func NewWith(t TB, functions []statefun.Function, options ...Option) *Harness {
 		specs:  map[statefun.TypeName]map[string]protocol.StateSpec{},
 		states: map[stateKey]stored{},
 		egress: map[statefun.TypeName][]statefun.Message{},
+
+		partitions: map[reading]*partition{},
 	}
 	for _, option := range options {
 		option(h)

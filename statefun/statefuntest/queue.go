@@ -15,6 +15,7 @@ type message struct {
 	target   protocol.Address
 	argument []byte
 	time     time.Time // at which it would have come without an outage
+	produced bool      // it is a record for a function of batches
 }
 
 // timer is a delayed message.
@@ -30,6 +31,9 @@ func (h *Harness) take() (target protocol.Address, batch []message) {
 	if h.random != nil {
 		target = h.queue[h.random.IntN(len(h.queue))].target
 		size = 1 + h.random.IntN(maxBatch)
+		h.loseAnswer(target)
+	} else if h.queue[0].produced {
+		size = defaultBatch
 	}
 	var rest []message
 	for _, in := range h.queue {
