@@ -107,12 +107,17 @@ func (p *Postgres) Start(ctx context.Context) (err error) {
 }
 
 // Stop is PostgreSQL's fast shutdown: it closes all connections, and keeps what was committed.
-func (p *Postgres) Stop() error {
+func (p *Postgres) Stop() error { return p.end(syscall.SIGINT) }
+
+// Crash ends all processes of the server at once. The next start recovers from the write-ahead log.
+func (p *Postgres) Crash() error { return p.end(syscall.SIGQUIT) }
+
+func (p *Postgres) end(signal syscall.Signal) error {
 	if p.server == nil {
 		return nil
 	}
 	defer p.server.Kill()
-	if err := p.server.Signal(syscall.SIGINT); err != nil {
+	if err := p.server.Signal(signal); err != nil {
 		return err
 	}
 	if !p.server.AwaitEnd() {

@@ -1,0 +1,291 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	_ "github.com/lib/pq"
+	_ "modernc.org/sqlite"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/statefun"
+	"github.com/statefun-kafka/statefun-kafka/statefun/statefuntest"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/debian"
+)
+
+type (
+	numbers = []statefun.Record[int64]
+	handle  = func(*statefun.Context, numbers) error
+)
+
+// A lab is a database with the empty table numbers, which has no unique key.
+type lab struct {
+	*testing.T
+	db     *sql.DB
+	driver string
+	log    *slog.Logger
+}
+
+func TestOnce(t *testing.T) {
+	postgres := urlOf(debian.RunPostgres(t))
+	for driver, url := range map[string]string{
+		"pgx": postgres, "postgres": postgres,
+		"sqlite": filepath.Join(t.TempDir(), "db") + "?_pragma=busy_timeout(60000)&_pragma=foreign_keys(1)&_pragma=synchronous(0)",
+	} {
+		db, err := sql.Open(driver, url)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer db.Close()
+		tests := map[string]func(lab){
+			"kit": cutsAndRepeats, "ranges": gapsReplaysAndEpochs, "side by side": sideBySide, "rehearsal": rehearsal,
+			"savepoint": savepoint, "again": usedAgain, "invalid": invalid, "bulk": bulk,
+		}
+		for name, habit := range badHabits() {
+			tests[name] = func(l lab) { writesNothing(l, habit) }
+		}
+		for name, test := range tests {
+			t.Run(driver+"/"+name, func(t *testing.T) {
+				if _, err := db.Exec(`DROP TABLE IF EXISTS statefun_written; DROP TABLE IF EXISTS numbers; DROP TABLE IF EXISTS tree;
+					CREATE TABLE numbers (n bigint CHECK (n >= 0));
+					CREATE TABLE tree (id int PRIMARY KEY, parent int REFERENCES tree DEFERRABLE INITIALLY DEFERRED)`); err != nil {
+					t.Fatal(err)
+				}
+				test(lab{T: t, db: db, driver: driver})
+				if used := db.Stats().InUse; used > 0 {
+					t.Errorf("%d connections are still in use", used)
+				}
+			})
+		}
+	}
+}
+
+func insertNumbers(tx statefun.Tx, fresh numbers) (err error) {
+	for _, r := range fresh {
+		_, failure := tx.Exec("INSERT INTO numbers VALUES ($1)", r.Value)
+		err = errors.Join(err, failure)
+	}
+	return err
+}
+
+func (l lab) store(ctx *statefun.Context, records numbers) error {
+	return statefun.Once(ctx, l.db, records, insertNumbers)
+}
+
+// careless ignores the error of Once.
+func (l lab) careless(write func(statefun.Tx, numbers) error) handle {
+	return func(ctx *statefun.Context, records numbers) error {
+		_ = statefun.Once(ctx, l.db, records, write)
+		return nil
+	}
+}
+
+func functionOf(h handle) statefun.Function {
+	return statefun.Batches[int64]{Message: statefun.Int64, Handle: h}.Function("t/store")
+}
+
+// A place stands for a record whose value is its offset, and 100 for each epoch.
+type place struct{ offset, gap, epoch int64 }
+
+func request(places ...place) *http.Request {
+	header := func(key string, value any) statefun.Header {
+		return statefun.Header{Key: key, Value: fmt.Append(nil, value)}
+	}
+	var invocations [][]byte
+	for _, p := range places {
+		argument, _ := statefuntest.Forwarded(statefun.Int64.Of(p.offset+100*p.epoch), statefun.Origin{Topic: "in", Partition: 7, Offset: p.offset}).WithHeaders(
+			header(protocol.SourceKey, "source"), header(protocol.TopicIDKey, "id"), header(protocol.LeaderEpochKey, p.epoch), header(protocol.GapKey, p.gap),
+		).AppendBinary(nil)
+		invocations = append(invocations, protocol.AppendInvocation(nil, nil, argument))
+	}
+	to := protocol.Address{Type: protocol.TypeName{Namespace: "t", Name: "store"}, ID: "in-7"}
+	return httptest.NewRequest(http.MethodPost, "/", bytes.NewReader(protocol.AppendToFunction(nil, to, nil, invocations)))
+}
+
+func firstTwo() *http.Request { return request(place{offset: 0}, place{offset: 1}) }
+
+func (l lab) call(h handle, r *http.Request, status int) {
+	l.Helper()
+	handler, _ := statefun.NewHandler(functionOf(h))
+	handler.Logger = l.log
+	answer := httptest.NewRecorder()
+	if handler.ServeHTTP(answer, r); answer.Code != status {
+		l.Errorf("the status is %d, not %d: %s", answer.Code, status, answer.Body)
+	}
+}
+
+func (l lab) finds(query, want string) {
+	l.Helper()
+	rows, err := l.db.Query(query)
+	if err != nil {
+		l.Fatal(err)
+	}
+	var found []string
+	for rows.Next() {
+		found = append(found, "")
+		rows.Scan(&found[len(found)-1])
+	}
+	if got := strings.Join(found, " "); got != want || rows.Err() != nil {
+		l.Errorf("%s gives %q, not %q (error: %v)", query, got, want, rows.Err())
+	}
+}
+
+func (l lab) has(want string) {
+	l.Helper()
+	l.finds("SELECT n FROM numbers ORDER BY n", want)
+}
+
+func badHabits() map[string]func(statefun.Tx) {
+	habits := map[string]func(statefun.Tx){
+		"Commit":       func(tx statefun.Tx) { tx.(*sql.Tx).Commit() },
+		"Rollback":     func(tx statefun.Tx) { tx.(*sql.Tx).Rollback() },
+		"panic":        func(tx statefun.Tx) { tx.Query("SELECT 1"); panic("with open rows") },
+		"bad argument": func(tx statefun.Tx) { tx.Exec("INSERT INTO numbers VALUES ($1)", make(chan int)) },
+		"lost savepoint": func(tx statefun.Tx) {
+			tx.Exec("SAVEPOINT [a]") // PostgreSQL fails here already.
+			tx.Exec("INSERT OR ROLLBACK INTO numbers VALUES (-1)")
+			tx.Exec("ROLLBACK TO a")
+		},
+	}
+	for _, text := range []string{
+		"COMMIT", "ROLLBACK", "SELECT 1; END; BEGIN", "ROLLBACK; INSERT INTO numbers VALUES (0)", "INSERT INTO numbers VALUES (-1) RETURNING n",
+		"INSERT OR ROLLBACK INTO numbers VALUES (-1)", "INSERT INTO tree VALUES (1, 2)", // The last one fails at the commit.
+	} {
+		habits["exec "+text] = func(tx statefun.Tx) { tx.Exec(text) }
+		habits["query "+text] = func(tx statefun.Tx) { tx.QueryRow(text).Scan(new(int)) }
+		habits["prepare "+text] = func(tx statefun.Tx) {
+			if prepared, err := tx.Prepare(text); err == nil {
+				prepared.Exec()
+			}
+		}
+	}
+	return habits
+}
+
+// writesNothing has a habit between two rows, and ignores all errors.
+func writesNothing(l lab, habit func(statefun.Tx)) {
+	l.call(l.careless(func(tx statefun.Tx, fresh numbers) error {
+		prepared, _ := tx.Prepare("INSERT INTO numbers VALUES ($1)")
+		if _, err := prepared.Exec(fresh[0].Value); err != nil {
+			l.Error(err)
+		}
+		habit(tx)
+		prepared.Exec(fresh[1].Value)
+		return nil
+	}), firstTwo(), 500)
+	l.has("")
+	l.call(l.store, firstTwo(), 200)
+	l.has("0 1")
+}
+
+func cutsAndRepeats(l lab) {
+	for seed := range int64(10) {
+		var values []statefun.TypedValue
+		for n := range int64(20) {
+			values = append(values, statefun.Int64.Of(20*seed+n))
+		}
+		statefuntest.NewWith(l, []statefun.Function{functionOf(l.store)}, statefuntest.Seed(uint64(seed))).Produce("t/store", "in", values...)
+	}
+	l.finds("SELECT count(*) || '/' || count(DISTINCT n) FROM numbers", "200/200")
+}
+
+func gapsReplaysAndEpochs(l lab) {
+	const ranges = `SELECT leader_epoch || ':' || start_offset || '-' || stop_offset FROM statefun_written
+		WHERE function_name = 't/store' AND topic = 'source' AND topic_id = 'id' AND topic_partition = 7 AND stop_offset > 0 ORDER BY 1`
+	var log strings.Builder
+	l.log = slog.New(slog.NewTextHandler(&log, nil))
+	l.call(l.store, request(place{offset: 0}, place{offset: 3, gap: 2}, place{offset: 5}), 200)
+	l.finds(ranges, "0:0-4 0:5-6")
+	l.call(func(ctx *statefun.Context, records numbers) error {
+		slices.Reverse(records)
+		return l.store(ctx, records)
+	}, request(place{offset: 5}, place{offset: 4}, place{offset: 5, epoch: 1}), 200)
+	l.finds(ranges, "0:0-6 1:5-6")
+	l.has("0 3 4 5 105")
+	if !strings.HasSuffix(log.String(), "records=1\n") {
+		l.Errorf("the log is %q", &log)
+	}
+}
+
+func sideBySide(l lab) {
+	var calls sync.WaitGroup
+	for i := range int64(4) {
+		calls.Go(func() { l.call(l.store, request(place{offset: i}, place{offset: i + 1}), 200) })
+	}
+	calls.Wait()
+	l.has("0 1 2 3 4")
+}
+
+func rehearsal(l lab) {
+	r := firstTwo()
+	r.Header.Set("Statefun-Rehearsal", "1")
+	l.call(func(ctx *statefun.Context, records numbers) error {
+		return l.store(ctx.WithContext(context.Background()), records)
+	}, r, 200)
+	l.has("")
+	l.call(l.store, firstTwo(), 200)
+	l.has("0 1")
+}
+
+func savepoint(l lab) {
+	l.call(l.careless(func(tx statefun.Tx, fresh numbers) error {
+		tx.Exec("SAVEPOINT a")
+		tx.Exec("INSERT INTO numbers VALUES (-1)")
+		tx.Exec("ROLLBACK TO SAVEPOINT a")
+		var text string
+		var null *int
+		if err := tx.QueryRow("SELECT 'a; commit', NULL, 7").Scan(&text, &null, &fresh[1].Value); err != nil || text != "a; commit" || null != nil {
+			l.Errorf("the query gives %q, %v and %v", text, null, err)
+		}
+		return insertNumbers(tx, fresh)
+	}), firstTwo(), 200)
+	l.has("0 7")
+}
+
+func usedAgain(l lab) {
+	after := func(first handle) handle {
+		return func(ctx *statefun.Context, records numbers) error {
+			return errors.Join(first(ctx, records), l.careless(insertNumbers)(ctx, records))
+		}
+	}
+	l.call(after(l.careless(func(tx statefun.Tx, fresh numbers) error { insertNumbers(tx, fresh); return sql.ErrNoRows })), firstTwo(), 200)
+	l.has("0 1")
+	l.call(after(l.store), request(place{offset: 2}), 500)
+	l.has("0 1 2")
+}
+
+func invalid(l lab) {
+	l.call(l.careless(func(tx statefun.Tx, fresh numbers) error {
+		return &statefun.InvalidMessageError{Err: insertNumbers(tx, fresh)}
+	}), firstTwo(), 422)
+	l.has("")
+}
+
+// bulk uses what only one of the drivers has.
+func bulk(l lab) {
+	l.call(l.careless(func(tx statefun.Tx, _ numbers) error {
+		switch l.driver {
+		case "pgx":
+			tx.Exec("INSERT INTO numbers SELECT unnest($1::bigint[])", []int64{0, 1})
+		case "sqlite":
+			tx.Exec("INSERT INTO numbers VALUES (:a), (:b)", sql.Named("b", 1), sql.Named("a", 0))
+		default:
+			copying, _ := tx.Prepare("COPY numbers FROM STDIN")
+			copying.Exec(0)
+			copying.Exec(1)
+		}
+		return nil
+	}), firstTwo(), 200)
+	l.has("0 1")
+}
