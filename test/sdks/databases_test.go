@@ -1,0 +1,17 @@
+package sdks
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/debian"
+)
+
+func TestPythonsOnceNeitherLosesNorDoublesARow(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs processes; not with -short")
+	}
+	t.Parallel()
+	port := fmt.Sprint("DATABASE_PORT=", debian.RunPostgres(t).Port)
+	outputOf(t, withLibraries(t, port, "-m", "pytest", "-q", "-p", "no:cacheprovider", "databases"))
+}
