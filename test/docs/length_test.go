@@ -37,7 +37,7 @@ func TestThePartsOfTheManualStayWithinTheirBudgets(t *testing.T) {
 		{"the notes on older releases", "docs/releases/*.md", 2_650},
 		{"the details behind the reference", detailPages, 12_750},
 		{"the pages for contributors", "CONTRIBUTING.md docs/internals/*.md", 11_700},
-		{"the guides", "docs/*.md", 44_200},
+		{"the guides", "docs/*.md", 44_900},
 		{"the entries of the changelog", "CHANGELOG.md", 6_600},
 	} {
 		words := 0

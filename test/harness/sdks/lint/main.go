@@ -20,7 +20,7 @@ import (
 var typed = []string{
 	"src", "tests/typed.py", "../examples/cart-python", "../examples/order-python", "../test/chaos/function.py", "../test/bench/function/own_sdk.py",
 	"../examples/billing-python/billing", "../examples/billing-python/main.py", "../examples/billing-python/services.py", "../examples/trip-python",
-	"../examples/time-python", "../examples/windows-python", "../examples/revenue-python", "hatch_build.py", "version.py",
+	"../examples/time-python", "../examples/windows-python", "../examples/revenue-python", "../examples/database-python", "hatch_build.py", "version.py",
 }
 
 func main() {

@@ -24,7 +24,7 @@ type need func(ctx context.Context) (string, error)
 // tiers are the needs of each tier. Those of core and programs take nothing but python3.
 var tiers = map[string][]need{
 	"core":     {sdks.PythonTools},
-	"programs": {sdks.Python, sdks.PythonTools, sdks.Wheels, sdks.UV, sdks.Schemathesis, sdks.WebLibraries},
+	"programs": {sdks.Python, sdks.PythonTools, sdks.Wheels, sdks.UV, sdks.Schemathesis, sdks.WebLibraries, sdks.PostgresClient},
 	"released": {sdks.PythonTools, sdks.PythonLinters, sdks.WebLibraries},
 	"kafka":    {sdks.Python, sdks.NewestPython, sdks.ConfluentClient, sdks.DataLibraries, sdks.WebLibraries},
 	"sdks":     {allLanguages, sdks.DataLibraries},
