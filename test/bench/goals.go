@@ -165,6 +165,12 @@ func (t table) comparisons() (out []goal) {
 		add(t.find(c.name, "worker"), t.find(c.name, quix), "records/s", "× Quix Streams", perSecond, c.goal, true)
 	}
 	add(t.find(pythonWindow, "worker"), t.find(pythonWindow, quix), "records/s", "× Quix Streams", perSecond, 2, true)
+	batches := func(scenario string, share float64) {
+		add(t.find(scenario, "worker"), t.find(scenario, quix), "CPU with Python", "× Quix Streams", wholeMicros, share, false)
+		add(t.find(scenario, "worker"), t.find(scenario, quix), "records/s", "× Quix Streams", perSecond, 1, true)
+	}
+	batches(batchSink, 0.6)
+	batches(batchMap, 0.4)
 	add(t.find("distinct-python-own", "worker"), t.find("distinct-python", "worker"), "records/s", "× official SDK", perSecond, 18, true)
 	add(t.find(idFromField, "worker"), t.find(idFromKey, "worker"), "records/s", "× with keys", perSecond, 0.6, true)
 	add(t.find(idByTime, "worker"), t.find(idFromField, "worker"), "records/s", "× unsorted", perSecond, 0.8, true)

@@ -25,11 +25,13 @@ const (
 type pythonOptions struct {
 	PythonRecords int
 	ShapeRecords  int
+	BatchRecords  int
 	Processes     []int
 }
 
 func (o *pythonOptions) add() {
 	flag.IntVar(&o.PythonRecords, "python-records", 400_000, "records of a backlog in the scenarios python-*; python-hot has twice as many")
+	flag.IntVar(&o.BatchRecords, "batch-records", 1_000_000, "records of a backlog in python-batches")
 	flag.IntVar(&o.ShapeRecords, "shape-records", 300_000, "records of a backlog in python-shapes and go-shapes")
 	for n := 1; n <= min(runtime.NumCPU(), partitions); n *= 2 {
 		o.Processes = append(o.Processes, n)
@@ -42,8 +44,8 @@ func (o *pythonOptions) add() {
 }
 
 func (o *pythonOptions) check() error {
-	if min(o.PythonRecords, o.ShapeRecords) < 4 {
-		return errors.New("--python-records and --shape-records must be at least 4")
+	if min(o.PythonRecords, o.ShapeRecords, o.BatchRecords) < 4 {
+		return errors.New("--python-records, --shape-records and --batch-records must be at least 4")
 	}
 	return nil
 }

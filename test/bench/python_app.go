@@ -17,11 +17,18 @@ import (
 // inPython makes a scenario in which workers run a file of test/bench/python as users do: with the
 // SDK's server, and with the module that the SDK generates. A peer has its own program.
 func inPython(name, title, file string, v view, measure func(context.Context, *lab, system) (result, error)) scenario {
+	return inPythonOf(sdks.PythonTools, name, title, file, v, measure)
+}
+
+// inPythonOf is inPython for a program that needs more packages than the SDK does.
+func inPythonOf(install func(context.Context) (string, error), name, title, file string, v view,
+	measure func(context.Context, *lab, system) (result, error),
+) scenario {
 	return scenario{name, title, true, v, func(ctx context.Context, l *lab, s system) (result, error) {
 		if s.Peer != "" {
 			return measure(ctx, l, s)
 		}
-		interpreter, err := sdks.PythonTools(ctx)
+		interpreter, err := install(ctx)
 		if err != nil {
 			return result{Missing: err.Error()}, ctx.Err()
 		}

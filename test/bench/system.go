@@ -131,7 +131,7 @@ func (s system) runs(q scenario) bool {
 	case q.Name == besideBacklog || q.Name == pythonBesideBacklog,
 		strings.HasPrefix(q.Name, goShape), strings.HasPrefix(q.Name, pythonShape+"deadline"):
 		return s.Name == "worker" || s.Name == earlier
-	case q.Name == pythonWindow: // Earlier SDKs may lack windows.
+	case q.Name == pythonWindow, q.Name == batchSink, q.Name == batchMap: // Earlier SDKs may lack windows and batches.
 		return s.Name == "worker" || s.Name == quix
 	case strings.HasPrefix(q.Name, pythonPrefix):
 		return s.Name == "worker" || s.Name == earlier || s.Name == quix
@@ -225,9 +225,9 @@ func (r *run) peerSettings() []string {
 	if r.perSecond > 0 {
 		aim = "latency"
 	}
-	return []string{"BENCH_BROKERS=" + r.lab.brokers, "BENCH_IN=" + r.in, "BENCH_OUT=" + r.out, "BENCH_DIR=" + r.dir, "BENCH_APP=" + r.name,
+	return append([]string{"BENCH_BROKERS=" + r.lab.brokers, "BENCH_IN=" + r.in, "BENCH_OUT=" + r.out, "BENCH_DIR=" + r.dir, "BENCH_APP=" + r.name,
 		"BENCH_TARGET=" + r.target, "BENCH_SCENARIO=" + r.scenario, "BENCH_AIM=" + aim, fmt.Sprint("BENCH_THREADS=", cmp.Or(r.system.threads, defaultThreads)),
-		fmt.Sprint("BENCH_PROCESSES=", max(1, r.system.processes))}
+		fmt.Sprint("BENCH_PROCESSES=", max(1, r.system.processes))}, r.settings...)
 }
 
 // manyInputs is how many inputs one call may carry where nothing else is asked.

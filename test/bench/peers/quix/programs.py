@@ -1,4 +1,4 @@
-"""The programs of ../../python on Quix Streams, exactly once. BENCH_TARGET names one, and BENCH_PROCESSES processes run it."""
+"""The programs of ../../python on Quix Streams. BENCH_TARGET names one, and BENCH_PROCESSES processes run it."""
 
 import multiprocessing
 import os
@@ -8,6 +8,7 @@ from typing import Any
 
 from quixstreams import Application, State
 from quixstreams.dataframe.windows import Sum
+from quixstreams.sinks.community.postgresql import PostgreSQLSink
 
 Row = dict[str, Any]
 
@@ -28,17 +29,25 @@ def deduplicated(order: Row, state: State) -> Row:
 
 
 def run(number: int) -> None:
+    source, target = os.environ["BENCH_IN"], os.environ["BENCH_TARGET"]
+    is_sink = target == "postgres"
     app = Application(
         os.environ["BENCH_BROKERS"],
         consumer_group=os.environ["BENCH_APP"],
         auto_offset_reset="earliest",
-        processing_guarantee="exactly-once",
+        processing_guarantee="at-least-once" if is_sink else "exactly-once",  # Its sinks promise no more.
+        commit_every=10_000 if is_sink else 0,  # A sink writes only at a commit, and rare ones would not show its rate.
         commit_interval=float(os.environ.get("COMMIT_MS", "5000")) / 1000,
         consumer_extra_config={"heartbeat.interval.ms": 300},  # so that all processes have partitions before the measurement
         state_dir=f"{os.environ['BENCH_DIR']}/state-{number}",
         loglevel="WARNING",
     )
-    source, target = os.environ["BENCH_IN"], os.environ["BENCH_TARGET"]
+    if is_sink:
+        login = os.environ["PGHOST"], int(os.environ["PGPORT"]), os.environ["PGDATABASE"], os.environ["PGUSER"], ""
+        sink = PostgreSQLSink(*login, table_name="orders", schema_auto_update=False, include_metadata=False)
+        app.dataframe(app.topic(source))[["seq", "customer", "cents"]].sink(sink)
+        app.run()
+        return
     if target.startswith("window-"):
         size = int(target.removeprefix("window-"))
         payments = app.dataframe(app.topic(source, timestamp_extractor=lambda payment, *_: payment["time"]))
