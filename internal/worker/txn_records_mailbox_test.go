@@ -64,7 +64,7 @@ func TestARefusingMailboxIsNamedWhileOtherWorkIsCommitted(t *testing.T) {
 		s.putFor(sender, "to f "+receiver+" hello")
 		var want []string
 		for !s.namesMailboxRight() {
-			if len(want) == 50 {
+			if len(want) == 14 { // other jobs that retry are named only after ten seconds
 				t.Fatalf("the status has only %+v", s.hindrances())
 			}
 			want = append(want, fmt.Sprint(len(want)+1, ":pay"))

@@ -17,6 +17,8 @@ type Failure struct {
 	ErrTopic string
 	// Independent says that no commit and no take-over waits for the job, so its failure never explains why a worker stalls.
 	Independent bool
+	// Urgent says that the failure stops other work, and that only an operator can end it. The status then does not wait until it has lasted.
+	Urgent bool
 	// First says that the job has succeeded since its last failure. A job that cannot tell leaves it false.
 	First bool
 }

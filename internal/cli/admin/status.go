@@ -88,7 +88,10 @@ func (s *session) printStatus(o *adminapi.Status) error {
 	if len(unasked) > 0 {
 		fmt.Fprintf(s.Out, "without partitions, and not checked from here (ask each with --admin): %s\n", strings.Join(unasked, " "))
 	}
-	fmt.Fprintln(s.Out, backlogText(&o.Backlog))
+	// The messages of a transaction that hangs or will be aborted are not counted, so beside a problem a count of 0 proves nothing.
+	if waiting := backlogText(&o.Backlog); o.Healthy || waiting != waitingText(0) {
+		fmt.Fprintln(s.Out, waiting)
+	}
 	return s.printSchedules(o.Schedules)
 }
 

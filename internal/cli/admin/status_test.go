@@ -135,3 +135,15 @@ func TestNotesChangeNeitherHealthNorTheExitCode(t *testing.T) {
 		clitest.Has(t, strings.Join(strings.Fields(out), ""), `"healthy":true`, `"notes":[{"kind":"out-of-order"`)
 	})
 }
+
+func TestBesideAProblemStatusDoesNotClaimThatNoMessageWaits(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		app := clitest.ServeApplication(t, access.Config{})
+		out, _ := app.Run(clitest.ExitOK, "status", "--check")
+		clitest.Has(t, out, "no message waits")
+		app.Join("spare")
+		if out, _ = app.Run(clitest.ExitFailure, "status", "--check"); strings.Contains(out, "no message waits") {
+			t.Errorf("status says %q", out)
+		}
+	})
+}

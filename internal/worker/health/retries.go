@@ -38,6 +38,7 @@ type retryRun struct {
 	count       int
 	why         string
 	independent bool
+	urgent      bool
 }
 
 // Note takes in a failure that has just happened. It is the retried.Reporter of all parts of a worker.
@@ -50,7 +51,7 @@ func (r *Retries) Note(f retried.Failure) {
 	}
 	pause := now.Sub(run.last)
 	r.runs[f.Job] = retryRun{
-		first: run.first, last: now, count: run.count + 1, why: publicCause(f), independent: f.Independent,
+		first: run.first, last: now, count: run.count + 1, why: publicCause(f), independent: f.Independent, urgent: f.Urgent,
 		longest: max(run.longest, pause), nextLongest: max(run.nextLongest, min(run.longest, pause)),
 	}
 }
@@ -90,13 +91,13 @@ func (r *Retries) Refused(now time.Time) string {
 	return strings.Join(all, "; ")
 }
 
-// Hindrances lists the runs that have lasted.
+// Hindrances lists the runs that have lasted, or are urgent.
 func (r *Retries) Hindrances(worker string, now time.Time) (list []control.Hindrance) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, job := range slices.Sorted(maps.Keys(r.runs)) {
 		run := r.runs[job]
-		if run.count < minRetries || run.last.Sub(run.first) < control.LongWait || run.over(now) {
+		if run.count < minRetries || !run.urgent && run.last.Sub(run.first) < control.LongWait || run.over(now) {
 			continue
 		}
 		list = append(list, control.Hindrance{
