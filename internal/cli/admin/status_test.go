@@ -139,6 +139,7 @@ func TestNotesChangeNeitherHealthNorTheExitCode(t *testing.T) {
 func TestBesideAProblemStatusDoesNotClaimThatNoMessageWaits(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		app := clitest.ServeApplication(t, access.Config{})
+		app.Worker.Read = 10
 		out, _ := app.Run(clitest.ExitOK, "status", "--check")
 		clitest.Has(t, out, "no message waits")
 		app.Join("spare")

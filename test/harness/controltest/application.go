@@ -74,6 +74,8 @@ func New(partitions int32) *Application {
 type Worker struct {
 	// Noted is what Notes returns.
 	Noted []control.Note
+	// Read is how many of the ten records of each partition it has read.
+	Read int64
 
 	application *Application
 	name        string

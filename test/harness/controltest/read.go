@@ -63,7 +63,7 @@ func (w *Worker) Partitions(ctx context.Context) ([]control.Partition, error) {
 	defer w.leave()
 	var all []control.Partition
 	for _, p := range w.partitions {
-		all = append(all, control.Partition{Partition: p, Worker: w.name, Stage: "running", Sources: []control.Source{{Topic: "names", Partition: p, Unread: 10}}})
+		all = append(all, control.Partition{Partition: p, Worker: w.name, Stage: "running", Sources: []control.Source{{Topic: "names", Partition: p, Unread: 10 - w.Read}}})
 	}
 	if len(all) > 0 {
 		all[0].HeldBack, all[0].TopicPartitions = w.HeldBack, w.TopicPartitions
