@@ -23,6 +23,7 @@ require (
 	github.com/santhosh-tekuri/jsonschema/v6 v6.0.3 // checks what an egress writes against its JSON Schema, in all drafts
 	github.com/spf13/cobra v1.10.2 // the convention for Go command lines
 	github.com/spf13/pflag v1.0.10
+	github.com/tidwall/gjson v1.21.0 // checks the JSON of records in half the time of the standard library
 	github.com/twmb/avro v1.11.0 // tests only: a second implementation, with which they compare our own Avro
 	github.com/twmb/franz-go v1.22.4 // the one Go client that has transactions and raw requests, and keeps up with Kafka's protocol
 	github.com/twmb/franz-go/pkg/kadm v1.19.0
@@ -53,6 +54,8 @@ require (
 	github.com/google/uuid v1.6.0 // indirect
 	github.com/parquet-go/bitpack v1.1.1 // indirect
 	github.com/parquet-go/jsonlite v1.5.7 // indirect
+	github.com/tidwall/match v1.1.1 // indirect
+	github.com/tidwall/pretty v1.3.0 // indirect
 	github.com/twpayne/go-geom v1.6.1 // indirect
 )
 
