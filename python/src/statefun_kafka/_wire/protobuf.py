@@ -5,6 +5,8 @@ That takes a tenth of the time of the fastest library, because a call needs no o
 
 from __future__ import annotations
 
+from struct import unpack_from
+
 
 class RequestError(ValueError):
     """A request is no call of the StateFun protocol. It would not get better if it was repeated."""
@@ -135,6 +137,37 @@ def read_address(data: bytes) -> tuple[str, str]:
     return f"{parts.get(0x0A, '')}/{parts.get(0x12, '')}", parts.get(0x1A, "")
 
 
+WIDE = b"\xaa\x06"
+"""The key of the field that has the further messages in a call, and the account of them in an answer."""
+
+
+class WideBatch(list[Message]):
+    """The messages that a wide call must handle. Code that cannot stop sees only these."""
+
+    __slots__ = ("in_test", "offered", "times")
+
+    offered: list[Message]  # these and the further ones
+    times: tuple[int, ...]  # of each of those
+    in_test: bool
+
+    def checked(self) -> WideBatch:
+        if not self or len(self.times) != len(self.offered):
+            raise RequestError("the further messages do not have one time each")
+        return self
+
+
+def _begin_further(body: bytes, at: int, messages: list[Message]) -> tuple[WideBatch, int]:
+    """Reads the last field of a call up to its first message. The caller goes on to add to messages."""
+    n, at = number(body, at + 2)
+    size, begin = number(body, at + 1)
+    if at + n != len(body) or body[at] != 0x0A or begin + size > len(body):
+        raise RequestError("the further messages do not end the request, or do not begin with their times")
+    batch = WideBatch(messages)
+    batch.offered, batch.times = messages, unpack_from(f"<{size // 8}q", body, begin)
+    batch.in_test = body.startswith(b"\x10\x01", begin + size)
+    return batch, begin + size + 2 * batch.in_test
+
+
 def read_call(body: bytes) -> Call:
     """A ToFunction. A RequestError says what is wrong with it."""
     try:
@@ -161,11 +194,16 @@ def _read_usual_call(body: bytes) -> Call | None:
     function, id = body[at + 2 : id_at], body[id_at + 2 : stop].decode()
     states: dict[bytes, Stored | None] = {}
     messages: list[Message] = []
+    wide = None
     while stop < end:
         at = stop
         shape = _shapes.get(body[at : at + _SHAPE_KEY])
-        if (shape is None or not body.startswith(shape[0], at)) and (shape := _read_shape(body, at)) is None:
-            return None
+        if shape is None or not body.startswith(shape[0], at):
+            if body.startswith(WIDE, at):
+                wide, stop = _begin_further(body, at, messages)
+                continue
+            if (shape := _read_shape(body, at)) is None:
+                return None
         head, is_state, first, typename, value_end, size = shape
         stop, value_end = at + size, at + value_end
         if typename is None:
@@ -176,7 +214,7 @@ def _read_usual_call(body: bytes) -> Call | None:
             messages.append((first, typename, body[at + len(head) : value_end], body[value_end:stop], True))
         else:
             return None
-    return (function, id, states, messages) if stop == end else None
+    return (function, id, states, messages if wide is None else wide.checked()) if stop == end else None
 
 
 _Shape = tuple[bytes, bool, bytes, bytes | None, int, int]
@@ -238,8 +276,12 @@ def _read_any_call(body: bytes) -> Call:
         function, id = b"", ""
         states: dict[bytes, Stored | None] = {}
         messages: list[Message] = []
+        wide = None
         while at < end:
             key, n = body[at], body[at + 1]
+            if key == 0xAA and n == 0x06:
+                wide, at = _begin_further(body, at, messages)
+                continue
             at += 2
             if n > 127:
                 n, at = number(body, at - 1)
@@ -275,7 +317,7 @@ def _read_any_call(body: bytes) -> Call:
                 raise ValueError(f"the request has a field with the key {key}")
         if not function:
             raise ValueError("the request names no function")
-        return function, id, states, messages
+        return function, id, states, messages if wide is None else wide.checked()
     except IndexError:
         raise RequestError("the request ends too early") from None
     except ValueError as error:

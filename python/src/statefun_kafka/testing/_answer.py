@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+from struct import iter_unpack, pack
 from typing import NamedTuple
 
 from .._app.messages import DUE
-from .._wire.protobuf import Stored, field, fields, missing_states, read_headers, typed_value
+from .._wire.protobuf import WIDE, Stored, field, fields, missing_states, read_headers, typed_value
 
 
 class Expiration(NamedTuple):
@@ -45,15 +46,26 @@ class Answer(NamedTuple):
     wanted: bytes = b""  # the entries that are missing, encoded
 
 
-def write_call(target: bytes, states: dict[bytes, Stored | None], messages: list[tuple[bytes, bytes]]) -> bytes:
-    """A ToFunction with messages, each with its caller and its value."""
+def write_call(
+    target: bytes, states: dict[bytes, Stored | None], messages: list[tuple[bytes, bytes]], times: Sequence[int] = (), in_test: bool = True
+) -> bytes:
+    """A ToFunction with messages, each with its caller and its value. With their times, all but the first are further ones."""
     parts = [field(b"\x0a", target)]
     for name, stored in states.items():
         value = b"" if stored is None else field(b"\x12", typed_value(*stored))
         parts.append(field(b"\x12", field(b"\x0a", name) + value))
     for caller, content in messages:
         parts.append(field(b"\x1a", (field(b"\x0a", caller) if caller else b"") + field(b"\x12", content)))
+    if times:
+        further = slice(len(states) + 2, None)
+        head = field(b"\x0a", pack(f"<{len(times)}q", *times)) + (b"\x10\x01" if in_test else b"")
+        parts[further] = [field(WIDE, head + b"".join(parts[further]))]
     return field(b"\xa2\x06", b"".join(parts))
+
+
+def read_lengths(body: bytes) -> list[tuple[int, ...]]:
+    """For each message that a wide call has taken, how many messages, delayed messages and outputs its answer had by then."""
+    return list(iter_unpack("<3I", _parts(_parts(_parts(body)[0x322])[0x32A])[0x0A]))
 
 
 def read_specs(specs: Iterable[bytes]) -> dict[bytes, tuple[str, Expiration]]:

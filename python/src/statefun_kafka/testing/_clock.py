@@ -10,10 +10,11 @@ from .._app.reaches import reaches
 from .._app.topics import ingress_topics
 from .._wire.protobuf import function_head
 from ._queues import head_of
-from ._worker import Unread, Waiting, Worker
+from ._wide import WIDEST, WideCalls
+from ._worker import Unread, Waiting
 
 
-class Clock(Worker):
+class Clock(WideCalls):
     """The part of TestKit that lets time pass."""
 
     def advance(self, time: timedelta) -> None:
@@ -74,9 +75,13 @@ class Clock(Worker):
         end = self._present = self.now
         self.now = began
         try:
-            for each in sorted(backlog, key=lambda each: each.time):
-                self.advance(max(each.time - self.now, timedelta()))
-                self._read([each])
+            backlog, at = sorted(backlog, key=lambda each: each.time), 0
+            while at < len(backlog):
+                self.advance(max(backlog[at].time - self.now, timedelta()))
+                timer = self._next_timer()
+                if not (taken := self._call_wide(backlog[at : at + WIDEST], timer.due if timer else None)):
+                    self._read([backlog[at]])
+                at += taken or 1
                 self._deliver()
             self.advance(end - self.now)
         finally:

@@ -52,6 +52,7 @@ class Queues:
     def __init__(self, seed: int | None, may_forget: Callable[[], bool]) -> None:
         """In an application that may forget addresses, a timer without a token can be cancelled too."""
         self._may_forget = may_forget
+        self.has_seed = seed is not None
         self._random = None if seed is None else random.Random(seed)
         self._ways: dict[Way, deque[Queued]] = {}  # none is empty
         # These find messages without a walk through all ways, of which a workflow has one for each open step.
