@@ -36,7 +36,9 @@ func (c *calls) call(ctx context.Context, address protocol.Address, t *target, b
 			c.circuit.Abandoned(begin, end)
 			return c.give(t, err, attempt)
 		}
-		c.metrics.failures.WithLabelValues(t.function, failure.Kind).Inc()
+		if !failure.withdrawn {
+			c.metrics.failures.WithLabelValues(t.function, failure.Kind).Inc()
+		}
 		failure.function = t.function
 		failure.Reach = reachOfBoth(before, failure)
 		deadline, last = deadline.Add(failure.loginWait), last.Add(failure.loginWait)

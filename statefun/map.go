@@ -183,6 +183,7 @@ func (m *MapSpec[K, V]) Set(ctx *Context, key K, value V) {
 			encoded = []byte{}
 		}
 		entries.Write(text, encoded)
+		ctx.noteWrite(&m.state, text)
 		return nil
 	})
 }

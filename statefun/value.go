@@ -97,6 +97,7 @@ func (v *ValueSpec[T]) Set(ctx *Context, value T) {
 		return
 	}
 	c.value, c.lent, c.present, c.changed, c.spec = c.own, false, true, true, &v.state
+	ctx.noteWrite(&v.state, "")
 }
 
 // Remove takes the value away from the instance that ctx is for.

@@ -75,7 +75,7 @@ func (f *windowFunction[M, V]) passOn(ctx *Context, held *heldWindows[V]) bool {
 	if f.mayChange || ctx.open() != nil || next == len(w.invocations) {
 		return false
 	}
-	if !f.Message.Is(w.invocations[next].message) || reflect.ValueOf(w.function.Invoke).Pointer() != f.code {
+	if !f.Message.Is(w.invocations[next].message) || reflect.ValueOf(w.function.Invoke).Pointer() != f.code || !w.takes(next) {
 		return false
 	}
 	w.windows = held

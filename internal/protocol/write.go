@@ -33,6 +33,9 @@ func AppendAnswer(dst []byte, a *Answer) []byte {
 	for i := range a.Egresses {
 		dst = a.Egresses[i].append(dst)
 	}
+	if a.Taken != nil {
+		dst = appendBytes(dst, WideField, a.Taken)
+	}
 	return dst
 }
 
@@ -61,6 +64,9 @@ func (a *Answer) member() (num protowire.Number, size int) {
 	}
 	for i := range a.Egresses {
 		size += sizeMessage(4, a.Egresses[i].size())
+	}
+	if a.Taken != nil {
+		size += sizeMessage(WideField, len(a.Taken))
 	}
 	return invocationResult, size
 }

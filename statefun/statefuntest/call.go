@@ -74,7 +74,8 @@ func (h *Harness) request(ctx context.Context, target protocol.Address, r *round
 	for i, in := range r.batch {
 		invocations[i] = protocol.AppendInvocation(nil, in.caller, in.argument)
 	}
-	body, err := h.handler.Invoke(ctx, protocol.AppendToFunction(nil, target, states, invocations))
+	required, further := r.split(invocations)
+	body, err := h.handler.Invoke(ctx, protocol.AppendWide(nil, target, states, required, &further))
 	if err != nil {
 		return answer, err
 	}

@@ -31,9 +31,13 @@ func (h *Harness) Outage(meanwhile func()) {
 // replay goes through the time of an outage again.
 func (h *Harness) replay(backlog []message, began time.Time) (err error) {
 	h.present, h.now = h.now, began
-	for _, in := range backlog {
-		err = errors.Join(err, h.TryAdvance(in.time.Sub(h.now)))
-		h.queue = append(h.queue, in)
+	for len(backlog) > 0 {
+		err = errors.Join(err, h.TryAdvance(backlog[0].time.Sub(h.now)))
+		taken := h.callWide(h.wideBatch(backlog))
+		if taken == 0 {
+			h.queue, taken = append(h.queue, backlog[0]), 1
+		}
+		backlog = backlog[taken:]
 		err = errors.Join(err, h.run())
 	}
 	return errors.Join(err, h.TryAdvance(h.present.Sub(h.now)))

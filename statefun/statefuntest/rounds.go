@@ -10,6 +10,7 @@ import (
 type rounds struct {
 	mapstate.Rounds
 	batch []message
+	wide  bool // the function may stop behind any message
 }
 
 // want notes an answer that asks for entries, and ends the batch behind the message that reads.

@@ -54,7 +54,7 @@ func (st *Backend) Apply(b *Batch, mutations []protocol.Mutation, changes map[in
 			continue
 		}
 		st.rows.Put(key, state.AppendValue(st.rows.Room(len(m.Type)+len(m.Value)+3), state.Value{Type: m.Type, Bytes: m.Value}))
-		st.stamp(b.Target, m.Name, expiresAt(spec, now), stamped)
+		st.stamp(b.Target, m.Name, b.expiryOf(spec, "", now), stamped)
 	}
 	st.restamp(b, mutations, now)
 	return nil

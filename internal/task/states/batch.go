@@ -25,6 +25,8 @@ type Batch struct {
 	Expiry        ExpiryTime
 	Registry      *Registry // of a canary; nil: that of the Backend
 	Reads         *MapReads // nil for a function without maps
+	// WrittenAt may be set before Apply, for what was written at another time than the rest.
+	WrittenAt map[protocol.StateKey]time.Time
 
 	partition int32
 	read      bool    // see Completed

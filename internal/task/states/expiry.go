@@ -46,6 +46,26 @@ func expiresAt(spec *protocol.StateSpec, now time.Time) (at time.Time) {
 	return at
 }
 
+// expiryOf is expiresAt for a state or an entry that the answer to a batch writes.
+func (b *Batch) expiryOf(spec *protocol.StateSpec, key string, now time.Time) time.Time {
+	if spec.Mode == protocol.ExpireAfterWrite {
+		if at, known := b.WrittenAt[protocol.StateKey{Name: spec.Name, Key: key}]; known {
+			now = at
+		}
+	}
+	return expiresAt(spec, now)
+}
+
+// ShortestLifetime returns the shortest expiration among the states of the batch.
+func (b *Batch) ShortestLifetime() (shortest time.Duration, expires bool) {
+	for i := range b.states {
+		if spec := &b.states[i].spec; spec.Mode != protocol.ExpireNone && (!expires || spec.ExpireAfter < shortest) {
+			shortest, expires = spec.ExpireAfter, true
+		}
+	}
+	return shortest, expires
+}
+
 // expire keeps a value from the call that has expired.
 func (k *known) expire(now time.Time) error {
 	if k.expiryRow == nil || k.spec.Mode == protocol.ExpireNone {

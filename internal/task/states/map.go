@@ -74,7 +74,7 @@ func (st *Backend) currentMap(n mapName) (m state.Map, exists bool, err error) {
 // changeEntries puts and deletes entries. It takes the head as it is now, and not as a call has
 // seen it: the sweep may have deleted the head of an empty map since, and would then delete entries
 // of that generation too.
-func (st *Backend) changeEntries(n mapName, mapType string, entries []mapstate.Entry, expires, now time.Time) error {
+func (st *Backend) changeEntries(n mapName, mapType string, entries []mapstate.Entry, expiry func(key string) time.Time, now time.Time) error {
 	m, exists, err := st.currentMap(n)
 	for !exists && len(entries) > 0 && entries[0].Value == nil {
 		entries = entries[1:]
@@ -88,8 +88,13 @@ func (st *Backend) changeEntries(n mapName, mapType string, entries []mapstate.E
 		st.stamp(n.address, n.name, time.Time{}, true)
 	}
 	l, known, lastPut := st.changing(m), st.gaps[n], mapstate.End
+	earliest := expiry(entries[0].Key)
 	for _, e := range entries {
 		var row []byte
+		expires := expiry(e.Key)
+		if expires.Before(earliest) {
+			earliest = expires
+		}
 		if e.Value != nil {
 			row, lastPut = state.AppendEntry(nil, state.Entry{Expires: expires, Bytes: e.Value}), e.Key
 			known.exclude(e.Key)
@@ -102,8 +107,8 @@ func (st *Backend) changeEntries(n mapName, mapType string, entries []mapstate.E
 		st.mark(m, now.Add(emptyAfter))
 		l.marked = true
 	}
-	if !expires.IsZero() {
-		l.earliest = min(l.earliest, expires.UnixMilli())
+	if !earliest.IsZero() {
+		l.earliest = min(l.earliest, earliest.UnixMilli())
 		st.expiry.note(n.address.Type, true)
 	}
 	return nil
@@ -139,7 +144,8 @@ func (st *Backend) mutateMap(b *Batch, spec *protocol.StateSpec, changes *mapsta
 	if changes == nil {
 		return nil
 	}
-	return st.changeEntries(mapName{b.Target, spec.Name}, spec.Type, changes.Entries, expiresAt(spec, now), b.Started)
+	expiry := func(key string) time.Time { return b.expiryOf(spec, key, now) }
+	return st.changeEntries(mapName{b.Target, spec.Name}, spec.Type, changes.Entries, expiry, b.Started)
 }
 
 // checkMapMutation refuses changes of a map that the call was not sent with the same types.
@@ -172,10 +178,12 @@ func (st *Backend) SetEntry(a protocol.Address, name, mapType, key string, value
 // ImportEntry is SetEntry with the expiry time that the entry had elsewhere.
 func (st *Backend) ImportEntry(a protocol.Address, name, mapType, key string, e state.Entry) error {
 	put := mapstate.Entry{Key: key, Value: append([]byte{}, e.Bytes...)} // a nil value would delete
-	return st.changeEntries(mapName{a, name}, mapType, []mapstate.Entry{put}, e.Expires, time.Time{})
+	return st.changeEntries(mapName{a, name}, mapType, []mapstate.Entry{put}, func(string) time.Time { return e.Expires }, time.Time{})
 }
 
 // DeleteEntry deletes an entry of a map. The address must not be busy.
 func (st *Backend) DeleteEntry(a protocol.Address, name, key string, now time.Time) error {
-	return st.changeEntries(mapName{a, name}, "", []mapstate.Entry{{Key: key}}, time.Time{}, now)
+	return st.changeEntries(mapName{a, name}, "", []mapstate.Entry{{Key: key}}, noExpiry, now)
 }
+
+func noExpiry(string) time.Time { return time.Time{} }

@@ -233,7 +233,7 @@ func (st *Backend) sweepEntries(s *MapSearch, f *foundMap, now time.Time) error 
 	if rule.stays {
 		return st.removeDates(f.Map, due, now)
 	}
-	return st.changeEntries(nameOf(f.Map), "", due, time.Time{}, now)
+	return st.changeEntries(nameOf(f.Map), "", due, noExpiry, now)
 }
 
 // dueEntries returns deletions of the entries that had expired by a time, that the rule lets go, and
@@ -265,7 +265,7 @@ func (st *Backend) removeDates(m state.Map, entries []mapstate.Entry, now time.T
 		entries[i].Value = append([]byte{}, e.Bytes...) // a nil value would delete
 	}
 	st.collecting.entriesPut -= len(entries) // The sweep's own puts give it no further room.
-	return st.changeEntries(nameOf(m), "", entries, time.Time{}, now)
+	return st.changeEntries(nameOf(m), "", entries, noExpiry, now)
 }
 
 // hasChanged reports whether a map has such changes as the search may not have seen.

@@ -49,7 +49,7 @@ type inquiry Call
 
 // Inquiry is invoker.Inquiry's.
 func (q *inquiry) Inquiry() []byte {
-	if !mayDeclareAnew((*Call)(q)) {
+	if q.Widened() || !mayDeclareAnew((*Call)(q)) {
 		return nil
 	}
 	request, err := q.Ask(nil, q.Spec.Generation)

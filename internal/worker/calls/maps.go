@@ -44,6 +44,7 @@ func (c *Call) noteRound() {
 		if err := c.Want(c.Answer.Wanted); err != nil {
 			c.Err = fmt.Errorf("%w: %w", ErrRefused, err)
 		}
+	case c.Widened(): // EndWide replaces it by the narrow call.
 	case c.ToCanary(): // It gets one attempt, or a second one would hide its failures. The old version then does not guess.
 	case c.HasSurplus() && errors.Is(c.Err, invoker.ErrTooLarge): // Unread entries must not fail a message at a proxy's limit either.
 		c.Err, c.Reads.Replaced = mapstate.ErrTooManyBytes, true
@@ -52,8 +53,11 @@ func (c *Call) noteRound() {
 	}
 }
 
-// Withdraws tells the invoker that noteRound will replace a failed request by a smaller one.
+// Withdraws tells the invoker that noteRound or EndWide will replace a failed request by a smaller one.
 func (q *inquiry) Withdraws(failure *invoker.Error) bool {
+	if q.Widened() {
+		return mayBeDueToWidth(failure)
+	}
 	return q.IsSpeculative() && !q.ToCanary() && mayBeDueToRequest(failure)
 }
 

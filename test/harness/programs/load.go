@@ -25,7 +25,8 @@ func Topics(prefix string) []string {
 	return []string{prefix + "program-0", prefix + "program-1", prefix + ResultsTopic}
 }
 
-// Module returns the documents of a module for the endpoint and the ingress.
+// Module returns the documents of a module for the endpoint and the ingress. Most modules forward
+// headers, so that their calls can be wide.
 func (g Group) Module(prefix, url, brokers, consumerGroup string) string {
 	names := func(numbers []int) string {
 		var all []string
@@ -43,8 +44,8 @@ kind: io.statefun.endpoints.v2/http
 spec: {functions: programs/*, urlPathTemplate: %q}
 ---
 kind: io.statefun.kafka.v1/ingress
-spec: {id: programs/in, address: %q, consumerGroupId: %s, startupPosition: {type: earliest}, topics: [%s]}
-`, url, brokers, consumerGroup, strings.Join(topics, ", "))
+spec: {id: programs/in, address: %q, consumerGroupId: %s, startupPosition: {type: earliest}, forwardHeaders: %t, topics: [%s]}
+`, url, brokers, consumerGroup, g[0].Seed%5 != 4, strings.Join(topics, ", "))
 }
 
 // Slots is the first slot behind all records and timers.
