@@ -131,7 +131,10 @@ func (ctx *Context) beginBatch(leftOut *leftOutLog) (*batch, error) {
 	if err := ctx.open(); err != nil {
 		return nil, err
 	}
-	rest := c.work.invocations[ctx.turn:]
+	rest, err := c.work.requiredFrom(ctx.turn)
+	if err != nil {
+		return nil, err
+	}
 	b := &batch{source: once.Source{Function: string(c.self.Type)}, records: make([]givenRecord, 0, len(rest)), leftOut: leftOut}
 	for i := range rest {
 		caller, _, _ := splitInvocation(rest[i].encoded) // it has been read before

@@ -64,6 +64,15 @@ func (r *request) addFurther() error {
 	return nil
 }
 
+// requiredFrom returns the rest of the messages for code that takes them at once, and so cannot stop.
+func (r *request) requiredFrom(turn int) ([]invocation, error) {
+	required := len(r.invocations) - len(r.wide.Invocations)
+	if turn >= required {
+		return nil, errors.New("a batch cannot begin with a further message of a wide call")
+	}
+	return r.invocations[turn:required], nil
+}
+
 // takes reports whether the call goes on with a message. The one before it must have sent all that it
 // sends. A second question gets the same answer.
 func (w *work) takes(next int) bool {

@@ -33,7 +33,16 @@ func callSamples() []protoSample {
 	wanted := mapstate.Wanted{Messages: 2, Reads: []mapstate.Read{
 		{Map: "m", Keys: []string{"k", ""}, Ranges: []mapstate.Range{{Span: mapstate.Span{Start: "a", Stop: "b"}, Limit: 300, Reverse: true}}},
 	}}
+	taken, bare := Taken{Written: map[StateKey]int{{"m", "k"}: 1}}, [][]byte{AppendIngressInvocation(nil, "shop/Item", tea)}
+	for n := range 3 {
+		taken.Add(&Answer{Messages: make([]Message, n), Delayed: make([]DelayedMessage, 1)})
+	}
 	return []protoSample{
+		{"ToFunction", `invocation {target ` + addressText + ` invocations {argument ` + valueText + `}
+			further {times: [5, 7] in_test: true invocations {argument ` + valueText + `}}}`,
+			AppendWide(nil, address, nil, bare, &Further{Times: Times{}.Add(5).Add(7), InTest: true, Invocations: bare})},
+		{"FromFunction", `invocation_result {taken {lengths: [0, 1, 0, 1, 1, 0, 2, 1, 0] written {state: "m" key: "k" message: 1}}}`,
+			AppendAnswer(nil, &Answer{Taken: taken.Append(nil)})},
 		{"ToFunction", `invocation {target ` + addressText + `
 			state: [{state_name: "a" state_value ` + valueText + `}, {state_name: "b"}]
 			invocations {caller ` + addressText + ` argument {typename: "shop/Item" has_value: true value: "tea" metadata: ` + headersText + `}}
