@@ -74,6 +74,7 @@ type Error struct {
 	besideAnswers bool
 	// withdrawn says that a smaller request replaces the one that has failed: see withdrawer.
 	withdrawn bool
+	records   int // see failedRecords
 	// loginWait is how long the attempt has waited for a token, which does not count for the budget of the call.
 	loginWait time.Duration
 }

@@ -50,6 +50,7 @@ func (c *calls) call(ctx context.Context, address protocol.Address, t *target, b
 			c.circuit.alive(begin, time.Now())
 			return nil
 		}
+		failure.records = failedRecords(ctx, failure)
 		failure.Down = c.blame(address, failure, begin, end)
 		if failure.Down || c.leftToWorker(address, failure) {
 			return c.give(t, failure, attempt)
@@ -137,6 +138,9 @@ func (c *calls) sleep(ctx context.Context, d time.Duration) (down bool) {
 // again, okhttp what went wrong on the wire and the statuses that stand for a passing state.
 func (r *rules) retryable(e *Error) bool {
 	if e.OtherWiring { // The worker retries, so that other code uses up neither the attempts nor the time of a call.
+		return false
+	}
+	if e.records > 1 { // The worker halves the batch.
 		return false
 	}
 	switch e.Kind {

@@ -97,4 +97,5 @@ type Function struct {
 	OldestInput      *time.Time `json:"oldestInput,omitempty" doc:"When the oldest input that waits arrived"`
 	OldestFailure    *time.Time `json:"oldestFailure,omitempty" doc:"When the address that has failed the longest began to fail"`
 	LastFailure      *Failure   `json:"lastFailure,omitempty"`
+	WaitsAt          []Origin   `json:"waitsAt,omitempty" doc:"Of a function that takes batches: the records at which failing partitions wait, up to ten for each worker"`
 }

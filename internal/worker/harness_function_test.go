@@ -19,6 +19,7 @@ type callOf struct {
 	types     map[string]string // of them
 	named     map[string]bool
 	arguments [][]byte // values
+	typed     [][]byte // the same with their types and headers
 	callers   []string
 }
 
@@ -93,7 +94,7 @@ func (c *callOf) argument(b []byte) error {
 			return err
 		}
 		_, _, parsed, err := protocol.ParseTypedValue(v)
-		value = parsed
+		value, c.typed = parsed, append(c.typed, v)
 		return err
 	})
 	c.arguments, c.callers = append(c.arguments, value), append(c.callers, caller)

@@ -224,6 +224,7 @@ func mergeFunctions(all []control.Function) []control.Function {
 		m.WaitingInputs += f.WaitingInputs
 		m.WaitingAddresses += f.WaitingAddresses
 		m.FailingAddresses += f.FailingAddresses
+		m.WaitsAt = slices.Concat(m.WaitsAt, f.WaitsAt)
 		m.CallsInFlight += f.CallsInFlight
 		m.Paused = m.Paused || f.Paused
 		m.OldestInput = earlier(m.OldestInput, f.OldestInput)

@@ -221,7 +221,7 @@ func functionTroubles(fn *control.Function) (list []Trouble) {
 	if fn.FailingAddresses > 0 {
 		failing := Trouble{
 			Kind:     TroubleFailing,
-			What:     counted(fn.FailingAddresses, "address of "+fn.Function+" fails", "addresses of "+fn.Function+" fail"),
+			What:     counted(fn.FailingAddresses, "address of "+fn.Function+" fails", "addresses of "+fn.Function+" fail") + waitingPartitions(fn),
 			Function: fn.Function,
 			Since:    fn.OldestFailure,
 			Advice:   "Look at one of them; when the cause is gone, retry",
@@ -235,6 +235,22 @@ func functionTroubles(fn *control.Function) (list []Trouble) {
 		list = append(list, failing)
 	}
 	return list
+}
+
+// waitingPartitions names the first records at which a function that takes batches fails.
+func waitingPartitions(fn *control.Function) string {
+	const mostNamed = 3
+	var named []string
+	for _, o := range fn.WaitsAt[:min(len(fn.WaitsAt), mostNamed)] {
+		named = append(named, fmt.Sprintf("topic %s partition %d waits at offset %d", o.Topic, o.Partition, o.Offset))
+	}
+	if len(named) == 0 {
+		return ""
+	}
+	if more := fn.FailingAddresses - len(named); more > 0 {
+		named = append(named, fmt.Sprintf("and %d more", more))
+	}
+	return ": " + strings.Join(named, ", ")
 }
 
 // isOpen tells whether somebody has to decide what becomes of a dead letter.

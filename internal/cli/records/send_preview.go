@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/ingress"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/registry"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -17,6 +19,7 @@ import (
 type preview struct {
 	decoder *ingress.Decoder
 	id      module.RecordPart
+	batches map[module.TypeName]module.Batch
 	log     *slog.Logger
 	warned  map[string]bool
 }
@@ -26,8 +29,9 @@ func newPreview(ctx context.Context, to target, log *slog.Logger) *preview {
 	if to.declared.ID.IsZero() && to.declared.TypeFrom.IsZero() {
 		return nil
 	}
-	p := &preview{id: to.declared.ID, log: log, warned: map[string]bool{}}
+	p := &preview{id: to.declared.ID, batches: to.declared.Batches, log: log, warned: map[string]bool{}}
 	p.decoder = ingress.NewDecoder(&module.Ingress{}, &to.declared, func(module.TypeName) bool { return true }, 0)
+	p.decoder.ReadPartition(to.topic, [16]byte{}, 0) // Any will do: the ids of batches are not looked at.
 	p.decoder.CountSkipped(func() { p.warnOnce("a record will be skipped, because its type is not among the types of the topic") })
 	if to.schemas != nil {
 		p.decoder.UseSchemas(to.schemas.writer.Client.Waiting(ctx, registry.ShowPatience))
@@ -43,6 +47,7 @@ func (p *preview) look(r *kgo.Record, key string) {
 	if invalid, is := errors.AsType[*ingress.Invalid](err); is {
 		p.warnOnce("a record will be invalid", "error", errors.Unwrap(invalid.Detail)) // without its offset, which it does not have yet
 	}
+	messages = slices.DeleteFunc(messages, func(e protocol.Envelope) bool { _, is := p.batches[e.Target.Type]; return is })
 	if len(messages) > 0 && key != "" && key != messages[0].Target.ID && (p.id.Field != "" || p.id.Header != "") {
 		p.warnOnce("the id of a record is "+p.id.String()+", not its key", "key", key, "id", messages[0].Target.ID)
 	}

@@ -11,10 +11,14 @@ import (
 
 // attempts is the context of a call's attempts, with its trace if it has one.
 func attempts(call *Call) context.Context {
-	if call.Trace == nil {
-		return call.Attempts()
+	ctx := call.Attempts()
+	if call.Whole {
+		ctx = invoker.WithBatch(ctx, call.Messages())
 	}
-	return invoker.Traced{Context: call.Attempts(), Call: call.Trace}
+	if call.Trace == nil {
+		return ctx
+	}
+	return invoker.Traced{Context: ctx, Call: call.Trace}
 }
 
 // traceOf is the trace that a message of so many bytes takes along, nil if there is none. A large one has none: it might fit no row

@@ -49,19 +49,19 @@ func (t *Topic) Partition(key []byte, salt uint32) int32 {
 // OfRecord returns the dead-letter record of an ingress record that cannot become a message. Nothing of r is kept. The
 // record fits the topic: to compress a large one takes time, in which a reader reads nothing more into memory, while a
 // transaction would run out of its own.
-func (t *Topic) OfRecord(r *kgo.Record, why *ingress.Invalid) *kgo.Record {
+func (t *Topic) OfRecord(r *kgo.Record, why *ingress.Invalid, more ...kgo.RecordHeader) *kgo.Record {
 	if size := len(r.Value); size > t.Limits.Largest() {
 		brief := *r
 		brief.Value = nil // it would only take memory until it is left out
-		return withoutValue(t.ofRecord(&brief, why), size)
+		return withoutValue(t.ofRecord(&brief, why, more), size)
 	}
-	letter := t.ofRecord(r, why)
+	letter := t.ofRecord(r, why, more)
 	t.Fit(letter)
 	return letter
 }
 
-func (t *Topic) ofRecord(r *kgo.Record, why *ingress.Invalid) *kgo.Record {
-	headers := make([]kgo.RecordHeader, 0, len(r.Headers)+7)
+func (t *Topic) ofRecord(r *kgo.Record, why *ingress.Invalid, more []kgo.RecordHeader) *kgo.Record {
+	headers := make([]kgo.RecordHeader, 0, len(r.Headers)+7+len(more))
 	for _, h := range r.Headers {
 		if !strings.HasPrefix(h.Key, HeaderPrefix) {
 			headers = append(headers, kgo.RecordHeader{Key: strings.Clone(h.Key), Value: bytes.Clone(h.Value)})
@@ -71,7 +71,7 @@ func (t *Topic) ofRecord(r *kgo.Record, why *ingress.Invalid) *kgo.Record {
 		header(HeaderReason, why.Reason), header(HeaderDetail, why.Detail.Error()),
 		header(HeaderTopic, r.Topic), header(HeaderPartition, strconv.Itoa(int(r.Partition))), header(HeaderOffset, strconv.FormatInt(r.Offset, 10)),
 		timestamp(r.Timestamp), header(HeaderApplication, t.Application))
-	return &kgo.Record{Topic: t.Name, Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value), Headers: headers}
+	return &kgo.Record{Topic: t.Name, Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value), Headers: append(headers, more...)}
 }
 
 // OfMessage returns the dead-letter record of a function's message that was given up: what the function was to be called with,

@@ -1,6 +1,7 @@
 package deadletter
 
 import (
+	"encoding/base64"
 	"strconv"
 	"strings"
 	"time"
@@ -26,6 +27,9 @@ const (
 	HeaderOffset    = HeaderPrefix + "offset"    // of the ingress record
 	HeaderTimestamp = HeaderPrefix + "timestamp" // of the record; see timeFormat
 
+	HeaderTopicID     = HeaderPrefix + "topic-id"     // of an invalid record; see Identity
+	HeaderLeaderEpoch = HeaderPrefix + "leader-epoch" // of an invalid record
+
 	HeaderAttempts     = HeaderPrefix + "attempts"      // that failed in a row before a message was given up
 	HeaderFirstFailure = HeaderPrefix + "first-failure" // when the first of them failed
 	HeaderFirstError   = HeaderPrefix + "first-error"   // why
@@ -49,6 +53,30 @@ func header(name, text string) kgo.RecordHeader {
 
 func timestamp(t time.Time) kgo.RecordHeader {
 	return header(HeaderTimestamp, t.UTC().Format(timeFormat))
+}
+
+// Identity returns the headers by which a database knows an invalid record again, should it be replayed
+// into a batch. The records of all topics get them, because a module may lack its batches by mistake.
+func Identity(topicID [16]byte, leaderEpoch int32) []kgo.RecordHeader {
+	return []kgo.RecordHeader{header(HeaderTopicID, protocol.TopicIDText(topicID)), header(HeaderLeaderEpoch, strconv.Itoa(int(leaderEpoch)))}
+}
+
+// identity is what Identity was given.
+type identity struct {
+	topicID     [16]byte
+	leaderEpoch int32
+}
+
+// parseIdentity returns nil for a letter without these headers.
+func parseIdentity(topicID, leaderEpoch string) *identity {
+	id, wrongID := base64.RawURLEncoding.DecodeString(topicID)
+	epoch, wrongEpoch := strconv.ParseInt(leaderEpoch, 10, 32)
+	if wrongID != nil || wrongEpoch != nil {
+		return nil
+	}
+	found := &identity{leaderEpoch: int32(epoch)}
+	copy(found.topicID[:], id)
+	return found
 }
 
 // originHeaders are the names in a dead-letter record of what a message tells of its ingress record.

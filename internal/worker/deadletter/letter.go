@@ -29,7 +29,8 @@ type Letter struct {
 	Timestamp time.Time         // of the record that it is of; zero: not known
 	LeftOut   int               // bytes of the value, if the topic did not take it
 
-	lostHeaders bool // the topic did not take them
+	lostHeaders bool      // the topic did not take them
+	identity    *identity // of an invalid record; nil: an older version wrote the letter
 
 	Attempts              int // that failed in a row, 0: not known
 	FirstFailure          time.Time
@@ -55,6 +56,7 @@ func Parse(r *kgo.Record) Letter {
 	moment := func(name string) time.Time { return parseTime(texts[name]) }
 	l.Application, l.Reason, l.Detail, l.Egress = texts[HeaderApplication], texts[HeaderReason], texts[HeaderDetail], texts[HeaderEgress]
 	l.Timestamp, l.LeftOut = moment(HeaderTimestamp), int(number(HeaderValueBytes))
+	l.identity = parseIdentity(texts[HeaderTopicID], texts[HeaderLeaderEpoch])
 	l.lostHeaders = number(HeaderHeaderCount) > 0
 	l.Attempts, l.FirstError, l.LastError = int(number(HeaderAttempts)), texts[HeaderFirstError], texts[HeaderLastError]
 	l.FirstFailure, l.LastFailure = moment(HeaderFirstFailure), moment(HeaderLastFailure)

@@ -30,6 +30,8 @@ type Letters struct {
 	Cluster     *cluster.Client
 	Store       *state.Store
 	Loop        Loop
+	// Source gives the settings and the id of an ingress topic, or nil. Only the loop may call it.
+	Source func(name string) (*module.IngressTopic, [16]byte)
 
 	id         string // of the topic, as marks have it
 	partitions int32  // of the topic

@@ -83,6 +83,9 @@ func (h *Handler) Failed(c *calls.Call, err error, now time.Time) {
 			return
 		}
 	}
+	if c.Whole && h.halvedBatch(c, err, now) {
+		return
+	}
 	if isDown(err) && !cutOffAgain(c, err) && !h.timedOutTooOften(c, err) {
 		h.Book.Ended(c.Target) // The endpoint is at fault, not the address, and its circuit reports that.
 		c.Return()
@@ -104,6 +107,18 @@ func (h *Handler) Failed(c *calls.Call, err error, now time.Time) {
 	default:
 		h.GiveUp(c, policy, err, now)
 	}
+}
+
+// halvedBatch retries half the records of a partition at once, if that may help, because the whole
+// partition waits for them. Pauses and onFailure begin when one record is left.
+func (h *Handler) halvedBatch(c *calls.Call, err error, now time.Time) bool {
+	if !smallerBatchMayHelp(err) || errors.Is(err, invoker.ErrNoRoom) || !c.Halve() {
+		return false
+	}
+	level, suppressed := h.Warnings.Level(c.Target.Type, err, now)
+	h.Log.Log(c.Context, level, "call failed; retrying its messages in smaller batches to find the one at fault",
+		"address", c.Target.String(), "inputs", c.Messages(), "error", err, "hidden_before", suppressed)
+	return true
 }
 
 // cutOffAgain reports whether the server has gone during a call whose messages were excused for that before. An open circuit does not protect

@@ -181,6 +181,9 @@ func (c *Control) sendTo(t *task.Task, a protocol.Address, o *control.Change) (d
 	if _, served := c.app.Router.Endpoint(a.Type); !served {
 		return "", fmt.Errorf("%w: no endpoint of the module serves %s", control.ErrInvalid, a.Type)
 	}
+	if _, is := c.app.Router.Batch(a.Type); is {
+		return "", fmt.Errorf("%w: %s takes only batches of records: send a record to its topic", control.ErrInvalid, a.Type)
+	}
 	if o.Type == "" {
 		return "", fmt.Errorf("%w: a message needs the type name of its value", control.ErrInvalid)
 	}
@@ -203,6 +206,10 @@ func (c *Control) skip(t *task.Task, a protocol.Address, o *control.Change) (don
 		done += "; if the run of its workflow waits for that message, the run is told"
 	}
 	first, err := t.Messages(a, 1)
+	if _, is := c.app.Router.Batch(a.Type); is && len(first) > 0 && first[0].Origin != nil {
+		at := first[0].Origin
+		done += fmt.Sprintf(": the record of topic %s partition %d offset %d", at.Topic, at.Partition, at.Offset)
+	}
 	switch {
 	case err != nil:
 		return "", err

@@ -440,6 +440,9 @@ func (c *Control) functionsNow(of func(protocol.TypeName) *control.Function) {
 			}
 		})
 	}
+	for fn := range m.Batches() {
+		of(fn).WaitsAt = waitsAt(c, fn)
+	}
 	for call := range c.parts.Dispatcher.Calls() {
 		of(call.Target.Type).CallsInFlight++
 	}

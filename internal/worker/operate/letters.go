@@ -14,7 +14,7 @@ func (c *Control) letters() *deadletter.Letters {
 	m, _ := c.worker.Module()
 	return &deadletter.Letters{
 		Topic: c.app.DeadLetter, Application: c.app.ID, Count: c.app.Partitions, Module: m, Router: c.app.Router, Routes: c.app.Routes,
-		Registries: c.app.Registries, Sizes: c.app.Sizes, Cluster: c.app.Cluster(), Store: c.app.Store, Loop: letterLoop{c},
+		Registries: c.app.Registries, Sizes: c.app.Sizes, Cluster: c.app.Cluster(), Store: c.app.Store, Loop: letterLoop{c}, Source: c.app.Topic,
 	}
 }
 

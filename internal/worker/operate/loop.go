@@ -126,6 +126,8 @@ type Application struct {
 	Runs       *runs.History
 	// States returns the states that a function has declared. Only the loop may call it.
 	States func(protocol.TypeName) []protocol.StateSpec
+	// Topic is that of the worker's sources. Only the loop may call it.
+	Topic func(source string) (*module.IngressTopic, [16]byte)
 	// Access returns the login and the dialer of an endpoint.
 	Access func(*module.Endpoint) invoker.Shared
 	// HTTPEgresses are those of the module, sorted by their ids.

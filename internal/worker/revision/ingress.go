@@ -16,6 +16,9 @@ const (
 	otherIDs   = "records may get other ids, which begin with empty state; states, timers and waiting messages stay with the old ids"
 	emptyTable = "%s will find this table empty, because rows that were read before are not read again; write the rows again, " +
 		"or stop the workers and reset the group's offsets of this topic to the earliest"
+
+	toBatches   = "its addresses become partitions; records that wait at its old ids may come behind newer ones, and it takes no other messages or timers"
+	fromBatches = "its addresses become the ids of the records; records that wait already keep their partition as their id"
 )
 
 func (c *comparison) ingresses() {
@@ -42,6 +45,7 @@ func (c *comparison) ingress(part string) {
 			c.add(Change{Part: part, Key: "target", Before: was, After: is})
 		}
 		warnOfIDs(c.changes[first:], c.is.settings[part])
+		warnOfBatches(c.changes[first:], topicOf(before, topic), topicOf(after, topic))
 		warnOfEmptyTable(c.changes[first:], topicOf(before, topic), topicOf(after, topic))
 		return
 	}
@@ -58,6 +62,22 @@ func warnOfIDs(changes []Change, is settings) {
 		if strings.HasPrefix(one.Key, "id.") || one.Key == "keyFormat" && is["id.field"] == "" && is["id.header"] == "" {
 			changes[i].Warning = otherIDs
 			return
+		}
+	}
+}
+
+// warnOfBatches marks the changes by which a target begins or ends to take batches.
+func warnOfBatches(changes []Change, before, after *module.IngressTopic) {
+	for _, fn := range after.Targets {
+		_, was := before.Batches[fn]
+		_, is := after.Batches[fn]
+		i := slices.IndexFunc(changes, func(one Change) bool { return one.Key == "batches."+fn.String()+".size" })
+		switch {
+		case was == is, i < 0, !slices.Contains(before.Targets, fn):
+		case is:
+			changes[i].Warning = toBatches
+		default:
+			changes[i].Warning = fromBatches
 		}
 	}
 }

@@ -52,3 +52,20 @@ func TestANewFunctionOfATableIsWarnedOf(t *testing.T) {
 		}
 	}
 }
+
+func TestChangesOfBatches(t *testing.T) {
+	with := func(batches string) string {
+		return shop + "\n---\nkind: io.statefun.kafka.v1/ingress\nspec: {id: shop/more, address: " + load(t, shop).Ingresses[0].Address +
+			", consumerGroupId: shop, topics: [{topic: prices, valueType: shop/Price, forwardHeaders: true, targets: [shop/a, shop/b], batches: [" + batches + "]}]}"
+	}
+	for _, c := range []struct{ before, after, warning string }{
+		{"", "{function: shop/a}", toBatches},
+		{"{function: shop/a}, {function: shop/b}", "{function: shop/b}", fromBatches},
+		{"{function: shop/a}, {function: shop/b}", "{function: shop/a, size: 5}, {function: shop/b}", ""},
+	} {
+		changes := Compare(load(t, with(c.before)), load(t, with(c.after)), 4)
+		if len(changes) == 0 || changes[0].Key != "batches.shop/a.size" || changes[0].Warning != c.warning || len(Refusals(changes)) > 0 {
+			t.Errorf("from %q to %q: %v", c.before, c.after, changes)
+		}
+	}
+}

@@ -232,6 +232,12 @@ func (s settings) collect(key string, value any) {
 	case []any:
 		var plain []string
 		for _, one := range v {
+			if entry, is := one.(map[string]any); is && key == "batches" { // All entries have the same keys.
+				name := fmt.Sprint(key, ".", entry["function"])
+				delete(entry, "function")
+				s.collect(name, entry)
+				continue
+			}
 			if _, is := one.(map[string]any); is { // a name and its value
 				s.collect(key, one)
 				continue

@@ -253,6 +253,18 @@ func (s *Sources) TopicID(name string) [16]byte {
 	return s.ids[name]
 }
 
+// Topic returns the settings of a source's topic, and the id that its cluster has told. The settings are
+// nil if the module lacks the topic, or if its cluster has not answered yet.
+func (s *Sources) Topic(name string) (topic *module.IngressTopic, id [16]byte) {
+	if separate := s.SeparateOf(name); separate != nil {
+		if _, seen := separate.Topic(name); !seen {
+			return nil, id
+		}
+	}
+	_, topic = s.find(name)
+	return topic, state.ToldID(s.TopicID(name))
+}
+
 // CheckTopicID compares the id that a stored row has for a topic with the one that the topic has. Offsets in the row mean
 // nothing for another topic of the same name. Where the cluster tells no ids nothing is compared.
 func (s *Sources) CheckTopicID(name string, stored [16]byte) error {
@@ -316,7 +328,10 @@ func (s *Sources) Look(ctx context.Context) error {
 // keysAreIDs reports whether some ingress takes the keys of a topic as ids. Other records go through the mailbox with any number of partitions.
 func (s *Sources) keysAreIDs(topic string) bool {
 	return slices.ContainsFunc(s.c.Module.Ingresses, func(in module.Ingress) bool {
-		return slices.ContainsFunc(in.Topics, func(t module.IngressTopic) bool { return t.Topic == topic && t.ID.IsZero() })
+		return slices.ContainsFunc(in.Topics, func(t module.IngressTopic) bool {
+			onlyBatches := len(t.Batches) > 0 && len(t.Batches) == len(t.Targets) // Their records never cross.
+			return t.Topic == topic && t.ID.IsZero() && !onlyBatches
+		})
 	})
 }
 
