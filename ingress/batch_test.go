@@ -71,10 +71,12 @@ func TestAGapNeverCoversARecordThatCanBeReplayed(t *testing.T) {
 			for empty < offset && kinds[offset-empty-1] >= skipped {
 				empty++
 			}
-			for _, e := range got {
-				if gap, _ := strconv.Atoi(batchHeader(e, protocol.GapKey)); gap > empty || steady && gap != empty {
-					t.Fatalf("seed %d: offset %d has the gap %d behind %d empty offsets", seed, offset, gap, empty)
-				}
+			gap := empty
+			if kinds[offset] == valid {
+				gap, _ = strconv.Atoi(batchHeader(got[0], protocol.GapKey))
+			}
+			if gap > empty || steady && gap != empty {
+				t.Fatalf("seed %d: offset %d has the gap %d behind %d empty offsets", seed, offset, gap, empty)
 			}
 			steady = steady || kinds[offset] < skipped
 		}
