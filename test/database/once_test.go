@@ -147,9 +147,15 @@ func (l lab) has(want string) {
 }
 
 func badHabits() map[string]func(statefun.Tx) {
+	ended, cancel := context.WithCancel(context.Background())
+	cancel()
+	const insert = "INSERT INTO numbers VALUES (7) RETURNING n"
 	habits := map[string]func(statefun.Tx){
-		"Commit":       func(tx statefun.Tx) { tx.(*sql.Tx).Commit() },
-		"Rollback":     func(tx statefun.Tx) { tx.(*sql.Tx).Rollback() },
+		"late exec":    func(tx statefun.Tx) { tx.ExecContext(ended, insert) },
+		"late query":   func(tx statefun.Tx) { tx.QueryContext(ended, insert) },
+		"late row":     func(tx statefun.Tx) { tx.QueryRowContext(ended, insert).Scan(new(int)) },
+		"Commit":       func(tx statefun.Tx) { tx.(interface{ Commit() error }).Commit() },
+		"Rollback":     func(tx statefun.Tx) { tx.(interface{ Rollback() error }).Rollback() },
 		"panic":        func(tx statefun.Tx) { tx.Query("SELECT 1"); panic("with open rows") },
 		"bad argument": func(tx statefun.Tx) { tx.Exec("INSERT INTO numbers VALUES ($1)", make(chan int)) },
 		"lost savepoint": func(tx statefun.Tx) {

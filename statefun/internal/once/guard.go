@@ -27,7 +27,7 @@ type guard struct {
 }
 
 // lend returns nil if the transaction has all that use has written.
-func (g *guard) lend(use func(*sql.Tx) error) error {
+func (g *guard) lend(use func(Tx) error) error {
 	db := sql.OpenDB(g)
 	defer func() { _ = db.Close() }()
 	tx, err := db.Begin()
@@ -35,7 +35,7 @@ func (g *guard) lend(use func(*sql.Tx) error) error {
 		return err
 	}
 	defer func() { _ = tx.Rollback() }()
-	if err := use(tx); err != nil {
+	if err := use(Tx{tx}); err != nil {
 		return err
 	}
 	if tx.Commit() != nil { // This closes the rows and statements that were left open. It fails if the program has ended tx.
@@ -99,11 +99,11 @@ func (g *guard) Close() error                                 { return nil }
 func (g *guard) CheckNamedValue(*driver.NamedValue) error { return nil }
 
 func (g *guard) ExecContext(ctx context.Context, text string, values []driver.NamedValue) (driver.Result, error) {
-	return g.exec(g.dialect.effectOf(text), func() (sql.Result, error) { return g.session.ExecContext(ctx, text, asArguments(values)...) })
+	return g.exec(g.dialect.effectOf(text), func() (sql.Result, error) { return g.session.ExecContext(original(ctx), text, asArguments(values)...) })
 }
 
 func (g *guard) QueryContext(ctx context.Context, text string, values []driver.NamedValue) (driver.Rows, error) {
-	return g.query(g.dialect.effectOf(text), func() (*sql.Rows, error) { return g.session.QueryContext(ctx, text, asArguments(values)...) })
+	return g.query(g.dialect.effectOf(text), func() (*sql.Rows, error) { return g.session.QueryContext(original(ctx), text, asArguments(values)...) })
 }
 
 func (g *guard) PrepareContext(ctx context.Context, text string) (driver.Stmt, error) {
@@ -111,7 +111,7 @@ func (g *guard) PrepareContext(ctx context.Context, text string) (driver.Stmt, e
 	if err := g.admit(e); err != nil {
 		return nil, err
 	}
-	prepared, err := g.session.PrepareContext(ctx, text)
+	prepared, err := g.session.PrepareContext(original(ctx), text)
 	if err != nil {
 		return nil, g.note(err)
 	}

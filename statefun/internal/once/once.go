@@ -57,7 +57,7 @@ type session interface {
 }
 
 // A Writer writes the records that have these indexes in their batch.
-type Writer func(tx *sql.Tx, missing []int) error
+type Writer func(tx Tx, missing []int) error
 
 // Write calls write in a transaction, and commits that unless the batch is rehearsed.
 func Write(ctx context.Context, db *sql.DB, b Batch, write Writer) error {
@@ -119,5 +119,5 @@ func (b *Batch) fill(ctx context.Context, g *guard, setUp string, write Writer) 
 	if err != nil {
 		return fmt.Errorf("update the table statefun_written: %w", err)
 	}
-	return g.lend(func(tx *sql.Tx) error { return write(tx, missing) })
+	return g.lend(func(tx Tx) error { return write(tx, missing) })
 }
