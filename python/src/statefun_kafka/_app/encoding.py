@@ -25,10 +25,15 @@ _reader = lru_cache(maxsize=4096)(Reader)
 _tag_reader = lru_cache(maxsize=4096)(tag_reader)
 
 
+def only_records(receiver: Bound) -> TypeError:
+    """The sender fails, because at a batch function the message would stop a whole partition."""
+    return TypeError(f"{receiver.name} takes only records, and no message: publish to its topic")
+
+
 def encode_message(message: Any, app: App, receiver: Bound | None) -> bytes:
     """The message as a TypedValue without headers. Of a receiver in another program nothing is known but that it reads JSON."""
-    if receiver is not None and receiver.batch:  # The message would wait for good.
-        raise TypeError(f"{receiver.name} takes only records, and no message or reply: publish to its topic")
+    if receiver is not None and receiver.batch:
+        raise only_records(receiver)
     cls: Any = message.__class__  # for a state with unread fields, type would give a subclass
     try:
         if receiver is None or cls in _UNCHECKED:
