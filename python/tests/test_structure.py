@@ -110,7 +110,7 @@ def test_only_a_run_and_its_owners_change_their_own_state():
 
 def test_no_module_of_workflows_uses_the_private_fields_of_another():
     of_python = {"_getframe", "_replace"}
-    hidden_from_users = {"_find_id", "_functions", "_info", "_moment", "_reserved", "_service_name", "_stated_time"}  # in classes of _app
+    hidden_from_users = {"_find_id", "_functions", "_info", "_moment", "_reserved", "_service_name", "_share", "_stated_time"}  # in _app
     for module in WORKFLOW:
         private = [node for node in nodes_of(module) if isinstance(node, ast.Attribute) and re.match("_[a-z]", node.attr)]
         foreign = {
