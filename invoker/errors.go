@@ -73,8 +73,9 @@ type Error struct {
 	// other, but they have not come in a row.
 	besideAnswers bool
 	// withdrawn says that a smaller request replaces the one that has failed: see withdrawer.
-	withdrawn bool
-	records   int // see failedRecords
+	withdrawn  bool
+	ofWideCall bool // it is withdrawn, and has a metric of its own
+	records    int  // see failedRecords
 	// loginWait is how long the attempt has waited for a token, which does not count for the budget of the call.
 	loginWait time.Duration
 }

@@ -23,6 +23,11 @@ func isWithdrawn(q Inquiry, failure *Error) bool {
 	return can && owner.Withdraws(failure)
 }
 
+func isWide(q Inquiry) bool {
+	owner, can := q.(interface{ Widened() bool })
+	return can && owner.Widened()
+}
+
 // A reviser is an Inquiry whose owner may have learned more of the messages since the last attempt.
 type reviser interface{ Revised(last []byte) []byte }
 

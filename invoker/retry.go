@@ -36,7 +36,7 @@ func (c *calls) call(ctx context.Context, address protocol.Address, t *target, b
 			c.circuit.Abandoned(begin, end)
 			return c.give(t, err, attempt)
 		}
-		if !failure.withdrawn {
+		if !failure.ofWideCall {
 			c.metrics.failures.WithLabelValues(t.function, failure.Kind).Inc()
 		}
 		failure.function = t.function

@@ -249,6 +249,29 @@ func TestAWideCallCausesNoFailureOfItsOwn(t *testing.T) {
 	}
 }
 
+func TestAFurtherRecordThatBlocksTheServerCostsNoEarlierOne(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		var isWide atomic.Bool
+		var blockedUntil atomic.Int64
+		l, _ := wideRun{
+			count: 1, endpoint: "onFailure: skip, maxAttempts: 1, ",
+			intercept: func(r *protocol.Request) error { isWide.Store(len(r.Further.Invocations) > 0); return nil },
+			before: func(ctx *statefun.Context, _ string) error {
+				if isWide.Load() {
+					blockedUntil.CompareAndSwap(0, time.Now().Add(2500*time.Millisecond).UnixMilli())
+				}
+				if ctx.Self().Type == programs.TypeName(0) && time.Now().UnixMilli() < blockedUntil.Load() {
+					<-ctx.Done()
+				}
+				return ctx.Err()
+			},
+		}.play(t)
+		if failed, repeated := l.metric("statefun_function_failures_total"), l.metric("statefun_worker_narrowed_calls_total"); failed > 0 || repeated != 3 {
+			t.Errorf("%v calls have failed, and %v were repeated", failed, repeated)
+		}
+	})
+}
+
 func TestASlowFunctionTakesNoFurtherRecord(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		var offered atomic.Int64
