@@ -36,9 +36,7 @@ func (c *calls) call(ctx context.Context, address protocol.Address, t *target, b
 			c.circuit.Abandoned(begin, end)
 			return c.give(t, err, attempt)
 		}
-		if !failure.ofWideCall {
-			c.metrics.failures.WithLabelValues(t.function, failure.Kind).Inc()
-		}
+		c.countFailure(t, failure)
 		failure.function = t.function
 		failure.Reach = reachOfBoth(before, failure)
 		deadline, last = deadline.Add(failure.loginWait), last.Add(failure.loginWait)
@@ -84,6 +82,12 @@ func (c *calls) call(ctx context.Context, address protocol.Address, t *target, b
 			return c.give(t, err, attempt)
 		}
 		begin, before = time.Now(), failure
+	}
+}
+
+func (c *calls) countFailure(t *target, failure *Error) {
+	if !failure.ofWideCall {
+		c.metrics.failures.WithLabelValues(t.function, failure.Kind).Inc()
 	}
 }
 

@@ -66,3 +66,10 @@ func TestSecretsOfPropertiesAreNeverShown(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestATopicCanBeWrittenAsJSON(t *testing.T) {
+	encoded, err := json.Marshal([]IngressTopic{{}, {Batches: Batches{{Namespace: "a", Name: "f"}: {Size: 5}}}})
+	if err != nil || strings.Count(string(encoded), `"Batches"`) != 1 || !strings.Contains(string(encoded), `{"a/f":{"Size":5`) {
+		t.Errorf("%s, %v", encoded, err)
+	}
+}
