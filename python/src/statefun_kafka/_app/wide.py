@@ -87,11 +87,13 @@ class WideCall:
         self._values.clear()
 
     def _note_changes(self, layout: Layout, effects: Effects) -> None:
+        values, state = self._values, effects.state
         for cell in layout.expiring:
-            stored = effects.states[cell.name]
-            before = self._values.get(cell, stored[1] if stored else None)
-            if (data := layout.stored_form(effects.state, cell, before)) != before:
-                self._values[cell], self._written[cell.name, b""] = data, self._at
+            before = values.get(cell)
+            if before is None and cell not in values and (stored := effects.states[cell.name]):
+                before = stored[1]
+            if (data := layout.stored_form(state, cell, before)) != before:
+                values[cell], self._written[cell.name, b""] = data, self._at
 
     def account(self, effects: Effects) -> bytes:
         """The fields that the answer gains."""

@@ -172,19 +172,19 @@ def read_call(body: bytes) -> Call:
     """A ToFunction. A RequestError says what is wrong with it."""
     try:
         return _read_usual_call(body) or _read_any_call(body)
-    except (IndexError, UnicodeDecodeError):
+    except (IndexError, ValueError):
         return _read_any_call(body)
 
 
 def _read_usual_call(body: bytes) -> Call | None:
-    """A call as workers write it: its fields are in their order, its names are short, and no length has more than two bytes.
+    """A call as workers write it: its fields are in their order, its names are short, and no state or message has 16 KiB.
 
     For any other call it returns None, or fails.
     """
     n, at, end = body[2], 3, len(body)
     if n > 127:
-        n, at = n - 128 + body[3] * 128, 4
-    if at + n != end or n >= 128 * 128 or body[0] != 0xA2 or body[1] != 0x06 or body[at] != 0x0A or body[at + 1] > 127:
+        n, at = (n - 128 + body[3] * 128, 4) if body[3] < 128 else number(body, 2)
+    if at + n != end or body[0] != 0xA2 or body[1] != 0x06 or body[at] != 0x0A or body[at + 1] > 127:
         return None
     name_at = at + 4 + body[at + 3]
     id_at = name_at + 2 + body[name_at + 1]
@@ -232,6 +232,8 @@ def _read_shape(body: bytes, begin: int) -> _Shape | None:
     key, n, at = body[begin], body[begin + 1], begin + 2
     if n > 127:
         n, at = n - 128 + body[at] * 128, at + 1
+    if n >= 128 * 128:
+        return None
     stop, first, typename, size = at + n, b"", None, 0
     if body[at] == 0x0A and (n := body[at + 1]) < 128:
         at += 2 + n
