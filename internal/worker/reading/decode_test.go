@@ -13,6 +13,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/deadletter"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/router"
@@ -77,8 +78,8 @@ func newDecoding(t *testing.T, handling string) *decoding {
 	})
 	policy, in := module.InvalidHandling{Type: handling}, &m.Ingresses[0]
 	d.reader = &reader{readers: rs, cluster: &Cluster{SourceName: same, TopicName: same}, feeds: map[module.TopicPartition]*Feed{
-		{Topic: "in"}:          {decoder: rs.decoder(in, &in.Topics[0]), invalid: policy},
-		{Topic: "app-mailbox"}: {invalid: policy},
+		{Topic: "in"}:          {decoder: rs.decoder(in, &in.Topics[0]), invalid: policy, Source: &task.Source{}},
+		{Topic: "app-mailbox"}: {invalid: policy, Source: &task.Source{}},
 	}}
 	return d
 }
