@@ -50,8 +50,6 @@ var (
 // records, and not only for the fresh ones, or a repeated call loses them. The name of the function
 // identifies what was written, so under a new name it writes again.
 //
-// Return the errors of a [sql.Stmt]: Once cannot see one that an ended context causes.
-//
 // SQLite has one writer at a time: give it a busy timeout, or call db.SetMaxOpenConns(1).
 func Once[T any](ctx *Context, db *sql.DB, records []Record[T], write func(tx Tx, fresh []Record[T]) error) error {
 	b, places, err := takeBatch(ctx, records)

@@ -50,7 +50,7 @@ func TestOnce(t *testing.T) {
 		defer db.Close()
 		tests := map[string]func(lab){
 			"kit": cutsAndRepeats, "ranges": gapsReplaysAndEpochs, "side by side": sideBySide, "rehearsal": rehearsal,
-			"savepoint": savepoint, "again": usedAgain, "invalid": invalid, "bulk": bulk,
+			"savepoint": savepoint, "again": usedAgain, "invalid": invalid, "bulk": bulk, "left open": leftOpen,
 		}
 		for name, habit := range badHabits() {
 			tests[name] = func(l lab) { writesNothing(l, habit) }
@@ -151,13 +151,18 @@ func badHabits() map[string]func(statefun.Tx) {
 	cancel()
 	const insert = "INSERT INTO numbers VALUES (7) RETURNING n"
 	habits := map[string]func(statefun.Tx){
-		"late exec":    func(tx statefun.Tx) { tx.ExecContext(ended, insert) },
-		"late query":   func(tx statefun.Tx) { tx.QueryContext(ended, insert) },
-		"late row":     func(tx statefun.Tx) { tx.QueryRowContext(ended, insert).Scan(new(int)) },
-		"Commit":       func(tx statefun.Tx) { tx.(interface{ Commit() error }).Commit() },
-		"Rollback":     func(tx statefun.Tx) { tx.(interface{ Rollback() error }).Rollback() },
-		"panic":        func(tx statefun.Tx) { tx.Query("SELECT 1"); panic("with open rows") },
-		"bad argument": func(tx statefun.Tx) { tx.Exec("INSERT INTO numbers VALUES ($1)", make(chan int)) },
+		"late exec":          func(tx statefun.Tx) { tx.ExecContext(ended, insert) },
+		"late query":         func(tx statefun.Tx) { tx.QueryContext(ended, insert) },
+		"late row":           func(tx statefun.Tx) { tx.QueryRowContext(ended, insert).Scan(new(int)) },
+		"late prepare":       func(tx statefun.Tx) { tx.PrepareContext(ended, insert) },
+		"late prepared exec": func(tx statefun.Tx) { prepared, _ := tx.Prepare(insert); prepared.ExecContext(ended) },
+		"late prepared row": func(tx statefun.Tx) {
+			prepared, _ := tx.Prepare(insert)
+			prepared.QueryRowContext(ended).Scan(new(int))
+		},
+		"beside open rows": func(tx statefun.Tx) { tx.Query("SELECT 1"); tx.Exec("INSERT INTO numbers VALUES (-1)") },
+		"panic":            func(tx statefun.Tx) { tx.Query("SELECT 1"); panic("with open rows") },
+		"bad argument":     func(tx statefun.Tx) { tx.Exec("INSERT INTO numbers VALUES ($1)", make(chan int)) },
 		"lost savepoint": func(tx statefun.Tx) {
 			tx.Exec("SAVEPOINT [a]") // PostgreSQL fails here already.
 			tx.Exec("INSERT OR ROLLBACK INTO numbers VALUES (-1)")
@@ -257,6 +262,19 @@ func savepoint(l lab) {
 		return insertNumbers(tx, fresh)
 	}), firstTwo(), 200)
 	l.has("0 7")
+}
+
+func leftOpen(l lab) {
+	var kept *sql.Stmt
+	l.call(l.careless(func(tx statefun.Tx, fresh numbers) error {
+		kept, _ = tx.Prepare("INSERT INTO numbers VALUES (7)")
+		defer tx.Query("SELECT n FROM numbers")
+		return insertNumbers(tx, fresh)
+	}), firstTwo(), 200)
+	if _, err := kept.Exec(); !errors.Is(err, sql.ErrTxDone) {
+		l.Errorf("after Once, its statement gives %v", err)
+	}
+	l.has("0 1")
 }
 
 func usedAgain(l lab) {

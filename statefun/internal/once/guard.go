@@ -24,28 +24,44 @@ type guard struct {
 	dialect dialect
 	ended   error // nothing repairs this one
 	failed  error // the first since the last ROLLBACK TO
+
+	// These are open in the session.
+	rows       map[*sql.Rows]bool
+	statements map[*sql.Stmt]bool
 }
 
 // lend returns nil if the transaction has all that use has written.
-func (g *guard) lend(use func(Tx) error) error {
+func (g *guard) lend(use func(Tx) error) (err error) {
+	g.rows, g.statements = map[*sql.Rows]bool{}, map[*sql.Stmt]bool{}
 	db := sql.OpenDB(g)
 	defer func() { _ = db.Close() }()
-	tx, err := db.Begin()
+	// The connection holds nothing, and is not closed, which would wait for rows that were left open.
+	conn, err := db.Conn(context.Background())
 	if err != nil {
 		return err
 	}
-	defer func() { _ = tx.Rollback() }()
-	if err := use(Tx{tx}); err != nil {
-		return err
-	}
-	if tx.Commit() != nil { // This closes the rows and statements that were left open. It fails if the program has ended tx.
-		return errEnded
-	}
-	return cmp.Or(g.ended, g.failed)
+	defer func() { err = cmp.Or(err, conn.Raw(func(any) error { return g.takeBack() })) }()
+	return use(Tx{conn})
 }
 
-// note remembers an error, and returns it as it is.
+// takeBack closes what the program has left open, and refuses all further statements.
+func (g *guard) takeBack() error {
+	for rows := range g.rows {
+		_ = g.note(rows.Close())
+	}
+	for prepared := range g.statements {
+		_ = g.note(prepared.Close())
+	}
+	err := cmp.Or(g.ended, g.failed)
+	g.ended = sql.ErrTxDone
+	return err
+}
+
+// note remembers an error, and returns it.
 func (g *guard) note(err error) error {
+	if errors.Is(err, driver.ErrBadConn) { // At this one, a sql.Conn would close itself, and wait for its open rows.
+		err = errors.New(err.Error())
+	}
 	if err != nil && g.failed == nil {
 		g.failed = fmt.Errorf("%w (Once has written nothing: to go on after an error, roll back to a savepoint)", err)
 	}
@@ -84,26 +100,25 @@ func (g *guard) query(e effect, run func() (*sql.Rows, error)) (driver.Rows, err
 	if err != nil {
 		return nil, g.note(errors.Join(err, rows.Close()))
 	}
+	g.rows[rows] = true
 	return &guardedRows{g, rows, columns}, nil
 }
 
 func (g *guard) Connect(context.Context) (driver.Conn, error) { return g, nil }
 func (g *guard) Open(string) (driver.Conn, error)             { return g, nil }
 func (g *guard) Driver() driver.Driver                        { return g }
-func (g *guard) Begin() (driver.Tx, error)                    { return g, nil }
-func (g *guard) Commit() error                                { return nil }
-func (g *guard) Rollback() error                              { return nil }
+func (g *guard) Begin() (driver.Tx, error)                    { return nil, errEnded }
 func (g *guard) Close() error                                 { return nil }
 
 // CheckNamedValue leaves all arguments to the real driver, which may take arrays.
 func (g *guard) CheckNamedValue(*driver.NamedValue) error { return nil }
 
 func (g *guard) ExecContext(ctx context.Context, text string, values []driver.NamedValue) (driver.Result, error) {
-	return g.exec(g.dialect.effectOf(text), func() (sql.Result, error) { return g.session.ExecContext(original(ctx), text, asArguments(values)...) })
+	return g.exec(g.dialect.effectOf(text), func() (sql.Result, error) { return g.session.ExecContext(ctx, text, asArguments(values)...) })
 }
 
 func (g *guard) QueryContext(ctx context.Context, text string, values []driver.NamedValue) (driver.Rows, error) {
-	return g.query(g.dialect.effectOf(text), func() (*sql.Rows, error) { return g.session.QueryContext(original(ctx), text, asArguments(values)...) })
+	return g.query(g.dialect.effectOf(text), func() (*sql.Rows, error) { return g.session.QueryContext(ctx, text, asArguments(values)...) })
 }
 
 func (g *guard) PrepareContext(ctx context.Context, text string) (driver.Stmt, error) {
@@ -111,10 +126,11 @@ func (g *guard) PrepareContext(ctx context.Context, text string) (driver.Stmt, e
 	if err := g.admit(e); err != nil {
 		return nil, err
 	}
-	prepared, err := g.session.PrepareContext(original(ctx), text)
+	prepared, err := g.session.PrepareContext(ctx, text)
 	if err != nil {
 		return nil, g.note(err)
 	}
+	g.statements[prepared] = true
 	return &guardedStatement{g, prepared, e}, nil
 }
 
@@ -136,7 +152,11 @@ type guardedStatement struct {
 }
 
 func (s *guardedStatement) NumInput() int { return -1 }
-func (s *guardedStatement) Close() error  { return s.guard.note(s.prepared.Close()) }
+
+func (s *guardedStatement) Close() error {
+	delete(s.guard.statements, s.prepared)
+	return s.guard.note(s.prepared.Close())
+}
 
 func (s *guardedStatement) ExecContext(ctx context.Context, values []driver.NamedValue) (driver.Result, error) {
 	return s.guard.exec(s.effect, func() (sql.Result, error) { return s.prepared.ExecContext(ctx, asArguments(values)...) })
@@ -162,7 +182,10 @@ type guardedRows struct {
 	columns []*sql.ColumnType
 }
 
-func (r *guardedRows) Close() error { return r.guard.note(r.rows.Close()) }
+func (r *guardedRows) Close() error {
+	delete(r.guard.rows, r.rows)
+	return r.guard.note(r.rows.Close())
+}
 
 func (r *guardedRows) ColumnTypeDatabaseTypeName(i int) string {
 	return r.columns[i].DatabaseTypeName()

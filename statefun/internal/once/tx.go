@@ -5,41 +5,33 @@ import (
 	"database/sql"
 )
 
-// A Tx is the transaction that the program gets. A sql.Tx refuses a statement whose context has
-// ended without asking its driver, so the guard would not know that a row is missing. A Tx therefore
-// hides the end of the context until the statement has reached the guard.
-type Tx struct{ *sql.Tx }
+// A Tx is the transaction that the program gets.
+//
+// It is no sql.Tx, because that and its statements refuse an ended context without asking their
+// driver, so the guard would not know that a row is missing. A sql.Conn leaves this to the driver.
+type Tx struct{ connection }
 
-// ExecContext is that of sql.Tx.
-func (tx Tx) ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error) {
-	return tx.Tx.ExecContext(hideEnd(ctx), query, args...)
+type connection interface {
+	session
+	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
 }
 
-// PrepareContext is that of sql.Tx.
-func (tx Tx) PrepareContext(ctx context.Context, query string) (*sql.Stmt, error) {
-	return tx.Tx.PrepareContext(hideEnd(ctx), query)
+// Exec is that of sql.Tx.
+func (tx Tx) Exec(query string, args ...any) (sql.Result, error) {
+	return tx.ExecContext(context.Background(), query, args...)
 }
 
-// QueryContext is that of sql.Tx.
-func (tx Tx) QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error) {
-	return tx.Tx.QueryContext(hideEnd(ctx), query, args...)
+// Prepare is that of sql.Tx.
+func (tx Tx) Prepare(query string) (*sql.Stmt, error) {
+	return tx.PrepareContext(context.Background(), query)
 }
 
-// QueryRowContext is that of sql.Tx.
-func (tx Tx) QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row {
-	return tx.Tx.QueryRowContext(hideEnd(ctx), query, args...)
+// Query is that of sql.Tx.
+func (tx Tx) Query(query string, args ...any) (*sql.Rows, error) {
+	return tx.QueryContext(context.Background(), query, args...)
 }
 
-type originalKey struct{}
-
-func hideEnd(ctx context.Context) context.Context {
-	return context.WithValue(context.WithoutCancel(ctx), originalKey{}, ctx)
-}
-
-// original undoes hideEnd.
-func original(ctx context.Context) context.Context {
-	if given, found := ctx.Value(originalKey{}).(context.Context); found {
-		return given
-	}
-	return ctx
+// QueryRow is that of sql.Tx.
+func (tx Tx) QueryRow(query string, args ...any) *sql.Row {
+	return tx.QueryRowContext(context.Background(), query, args...)
 }
