@@ -16,7 +16,8 @@ func (ctx *Context) IsRehearsal() bool {
 }
 
 // WithRehearsal marks a call of [Handler.Invoke] as a rehearsal. Use it for a request that has the
-// header Statefun-Rehearsal. [Handler.ServeHTTP] does so by itself.
+// header Statefun-Rehearsal. [Handler.ServeHTTP] does so by itself, and a function of [Batches]
+// needs neither.
 func WithRehearsal(ctx context.Context) context.Context {
 	return context.WithValue(ctx, rehearsalKey{}, true)
 }

@@ -23,6 +23,10 @@ const (
 	GapKey = "statefun.kafka/gap"
 )
 
+// RehearsalState is a state without a value that marks the call of a batch as a rehearsal. Unlike
+// the header of the request, it passes every proxy and server, and no record can carry it.
+const RehearsalState = "statefun.kafka/rehearsal"
+
 // TopicIDText spells a topic id as Kafka's tools do. It is empty for a cluster without ids.
 func TopicIDText(id [16]byte) string {
 	if id == [16]byte{} {

@@ -67,7 +67,11 @@ func (e *endpoint) call(ctx context.Context, c *recording.Call) (*result, error)
 		if retyped != nil {
 			return &result{failures: retyped}, nil
 		}
-		request, err := c.Generation.AppendRequest(nil, c.Target, states, c.Invocations())
+		invocations := c.Invocations()
+		if slices.ContainsFunc(invocations, isOfBatch) {
+			states = append(slices.Clip(states), protocol.StateValue{Name: protocol.RehearsalState})
+		}
+		request, err := c.Generation.AppendRequest(nil, c.Target, states, invocations)
 		if err != nil {
 			return nil, err
 		}
@@ -79,6 +83,12 @@ func (e *endpoint) call(ctx context.Context, c *recording.Call) (*result, error)
 		asked = append(asked, r.answer.Missing...)
 	}
 	return failure(refused, "the function asks for states again and again"), nil
+}
+
+// isOfBatch tells the records that an SDK would write to a database by itself.
+func isOfBatch(invocation []byte) bool {
+	_, argument, _ := protocol.ParseInvocation(invocation)
+	return protocol.MetadataValue(argument, protocol.SourceKey) != nil
 }
 
 // states are those that the function declares, with their recorded values. A value of another type is not sent, as by a worker.

@@ -87,6 +87,22 @@ func mustRehearse(t *testing.T, o Options, file, want string) *Report {
 	return report
 }
 
+func TestTheCallOfABatchItselfSaysThatItIsRehearsed(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		request, _ := protocol.ParseRequest(body)
+		if marked := len(request.States) == 1 && request.States[0].Name == protocol.RehearsalState; marked != (request.Target.ID == "in-0") {
+			t.Errorf("%s has the states %v", request.Target.ID, request.States)
+		}
+		w.Header().Set("Content-Type", "application/octet-stream")
+		_, _ = w.Write(protocol.AppendAnswer(nil, &protocol.Answer{}))
+	}))
+	defer server.Close()
+	const batch = `{"function":"a/f","id":"in-0","inputs":[{"type":"a/t","value":1},` +
+		`{"type":"a/t","value":2,"headers":[{"key":"statefun.kafka/source","value":"in"}]}]}`
+	mustRehearse(t, Options{URL: server.URL}, saved("keyed", "")+batch, "2 of 2 equal")
+}
+
 func TestCallsAreMadeTwiceWithTheDeclaredStates(t *testing.T) {
 	var runs atomic.Int64
 	url := serve(t, func(r *protocol.Request) string {

@@ -98,7 +98,9 @@ func functionOf(h handle) statefun.Function {
 // A place stands for a record whose value is its offset, and 100 for each epoch.
 type place struct{ offset, gap, epoch int64 }
 
-func request(places ...place) *http.Request {
+func request(places ...place) *http.Request { return requestWith(nil, places...) }
+
+func requestWith(states []protocol.StateValue, places ...place) *http.Request {
 	header := func(key string, value any) statefun.Header {
 		return statefun.Header{Key: key, Value: fmt.Append(nil, value)}
 	}
@@ -110,7 +112,7 @@ func request(places ...place) *http.Request {
 		invocations = append(invocations, protocol.AppendInvocation(nil, nil, argument))
 	}
 	to := protocol.Address{Type: protocol.TypeName{Namespace: "t", Name: "store"}, ID: "in-7"}
-	return httptest.NewRequest(http.MethodPost, "/", bytes.NewReader(protocol.AppendToFunction(nil, to, nil, invocations)))
+	return httptest.NewRequest(http.MethodPost, "/", bytes.NewReader(protocol.AppendToFunction(nil, to, states, invocations)))
 }
 
 func firstTwo() *http.Request { return request(place{offset: 0}, place{offset: 1}) }
@@ -244,6 +246,7 @@ func rehearsal(l lab) {
 	l.call(func(ctx *statefun.Context, records numbers) error {
 		return l.store(ctx.WithContext(context.Background()), records)
 	}, r, 200)
+	l.call(l.store, requestWith([]protocol.StateValue{{Name: protocol.RehearsalState}}, place{offset: 0}), 200) // A proxy has dropped the header.
 	l.has("")
 	l.call(l.store, firstTwo(), 200)
 	l.has("0 1")
