@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/statefun/internal/once"
 )
 
@@ -35,8 +34,7 @@ type Batches[T any] struct {
 	// Its Context has no message. After an error the partition waits, and the worker halves the batch
 	// to find the record. An [InvalidMessageError] makes that record an invalid one.
 	//
-	// The answers to its requests are dropped, and the failed ones logged. The replies of functions of
-	// the same [Handler] are dropped too.
+	// The answers to its requests are dropped, and the failed ones logged. Replies are dropped too.
 	Handle func(ctx *Context, records []Record[T]) error
 }
 
@@ -138,8 +136,8 @@ func (ctx *Context) beginBatch(leftOut *leftOutLog) (*batch, error) {
 	b := &batch{source: once.Source{Function: string(c.self.Type)}, records: make([]givenRecord, 0, len(rest)), leftOut: leftOut}
 	for i := range rest {
 		caller, _, _ := splitInvocation(rest[i].encoded) // it has been read before
-		_, isSent := parseCaller(caller)
-		if c.dropsFromBatch(rest[i].message, isSent) {
+		sender, isSent := parseCaller(caller)
+		if isSent && c.dropsReplyToBatch(sender.Type) || !isSent && c.dropsAnswerToBatch(rest[i].message) {
 			continue
 		}
 		if isSent {
@@ -157,13 +155,20 @@ func (ctx *Context) beginBatch(leftOut *leftOutLog) (*batch, error) {
 	return b, nil
 }
 
-// dropsFromBatch reports whether a message is a reply or the answer of a service. To refuse it
-// would stop the partition for ever.
-func (c *call) dropsFromBatch(m Message, isSent bool) bool {
-	if isSent {
-		mark, _ := m.Header(workflow.ReplyHeader)
-		return string(mark) == workflow.ReplyToWindow
+// dropsReplyToBatch reports whether a sent message is a reply, which would stop the partition if it
+// were refused. Other functions know the id of a partition only as that of their caller.
+func (c *call) dropsReplyToBatch(sender protocol.TypeName) bool {
+	if sender == c.work.target.Type || !protocol.IsPartitionID(c.self.ID) {
+		return false
 	}
+	c.work.function.namedReply.Do(func() {
+		c.logger.Warn("a batch drops replies: to read them, send from an ordinary function", "function", c.self.Type, "from", sender.String())
+	})
+	return true
+}
+
+// dropsAnswerToBatch reports whether a message is the answer of a service, for the same reason.
+func (c *call) dropsAnswerToBatch(m Message) bool {
 	if !AnswerType.Is(m) || m.Origin().Topic != "" {
 		return false
 	}

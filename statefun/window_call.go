@@ -130,12 +130,12 @@ func (f *windowFunction[M, V]) drops(ctx *Context, m Message) bool {
 	return true
 }
 
-// dropsReply reports whether a function is one of Batches, or of Windows without that type. A reply
-// then needs a mark, because only its sender knows that it is one. A window must not drop any other
-// message of an unknown type, because the next deployment may bring the type.
+// dropsReply reports whether a function is one of Windows without that type. A reply then needs a
+// mark, because only its sender knows that it is one. A window must not drop any other message of
+// an unknown type, because the next deployment may bring the type.
 func (h *Handler) dropsReply(function protocol.TypeName, typename TypeName) bool {
 	b := h.find(function)
-	return b != nil && (b.takesBatches || b.windowOf != "" && b.windowOf != typename)
+	return b != nil && b.windowOf != "" && b.windowOf != typename
 }
 
 // decode returns a message that shares no memory, because a value may keep a part of it and change

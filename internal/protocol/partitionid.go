@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"fmt"
+	"regexp"
 	"strings"
 )
 
@@ -34,6 +35,11 @@ func TopicIDText(id [16]byte) string {
 	}
 	return base64.RawURLEncoding.EncodeToString(id[:])
 }
+
+var partitionIDEnding = regexp.MustCompile(`-[0-9]+\.[0-9a-z]{10,13}$`)
+
+// IsPartitionID reports whether an id has the form of a PartitionID.
+func IsPartitionID(id string) bool { return partitionIDEnding.MatchString(id) }
 
 // PartitionID is the id to which a partition of a topic gives its batches, such as
 // orders-3.5be01c7kq2x. Its results can never change.

@@ -85,9 +85,25 @@ func TestAMessageOfABatchHasNoIDThatWouldChangeWithTheCut(t *testing.T) {
 	}
 }
 
+func TestAMessageToAnIDOfTheSendersChoiceIsNoReply(t *testing.T) {
+	f := batchesOf(func(*statefun.Context, numberRecords) error { return nil })
+	sender := statefun.Function{Type: "t/sender", Invoke: func(ctx *statefun.Context, m statefun.Message) error {
+		ctx.Send(f.Type.At("in-0"), m.TypedValue())
+		return nil
+	}}
+	if err := statefuntest.New(t, f, sender).Try(sender.Type.At("a"), statefun.Int64.Of(1)); !strings.Contains(fmt.Sprint(err), "takes only records") {
+		t.Errorf("the error is %v", err)
+	}
+}
+
 func TestRepliesAndAnswersDoNotStopABatch(t *testing.T) {
 	var calls []statefun.Address
-	echo := statefun.Function{Type: "t/echo", Invoke: func(ctx *statefun.Context, m statefun.Message) error { ctx.Reply(m.TypedValue()); return nil }}
+	echo := statefun.Function{Type: "t/echo", Invoke: func(ctx *statefun.Context, m statefun.Message) error {
+		caller, _ := ctx.Caller()
+		ctx.Send(caller, m.TypedValue()) // This is all that a reply of another SDK is.
+		ctx.Reply(m.TypedValue())
+		return nil
+	}}
 	f := batchesOf(func(ctx *statefun.Context, _ numberRecords) error {
 		calls = append(calls, ctx.Self())
 		ctx.Send(echo.Type.At("a"), statefun.Int64.Of(1))
