@@ -68,7 +68,6 @@ type wide struct {
 	narrow       int   // how many messages the narrow call would have; 0: the call was not widened
 	narrowLatest int64 // Latest of that call
 	further      int   // how many messages were added
-	excused      int   // see Unwiden
 	times        protocol.Times
 	answered     bool // the call has only the messages that were taken, and reads as an ordinary one
 }
@@ -176,15 +175,10 @@ func (c *Call) KeepTaken(e *Effects, offered bool) {
 
 // Unwiden turns a wide call that has failed into its narrow call. Its further messages will get narrow
 // calls too, so that a message which hangs or kills its server does so only once before its turn.
-// For the first excuses of its repeats, the call still counts as widened.
-func (c *Call) Unwiden(excuses int) {
-	upTo := c.Task.Ordering.ByTime.narrowUpTo
-	upTo[c.Queue] = max(upTo[c.Queue], c.Latest)
+func (c *Call) Unwiden() {
+	c.Task.Ordering.ByTime.narrowUpTo[c.Queue] = c.Latest
 	c.keep(min(c.wide.narrow, len(c.Inputs)))
-	c.Reads, c.Rounds, c.wide.excused = nil, 0, c.wide.excused+1
-	if c.wide.excused > excuses {
-		c.wide = wide{}
-	}
+	c.wide, c.Reads, c.Rounds = wide{}, nil, 0
 	c.EndDoubt()
 	c.attach()
 }

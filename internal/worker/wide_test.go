@@ -1,12 +1,15 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -15,6 +18,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/inprocess"
+	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/programs"
@@ -28,6 +32,11 @@ import (
 const (
 	wideRecords = 60
 	wideStep    = 40 * time.Second
+)
+
+const (
+	failedCalls   = "statefun_function_failures_total"
+	narrowedCalls = "statefun_worker_narrowed_calls_total"
 )
 
 var (
@@ -95,6 +104,7 @@ func actWide(ctx *statefun.Context, n int64, act int, delay time.Duration) {
 type wideRun struct {
 	first, count  uint64
 	remote, crash bool
+	timeout       time.Duration
 	endpoint      string // further keys
 	before        func(ctx *statefun.Context, value string) error
 	intercept     func(*protocol.Request) error // of a function in process
@@ -134,7 +144,7 @@ func (r wideRun) newLab(t *testing.T) *lab {
 		c.Functions = serve
 		*c = inProcess(*c)
 		for i := range c.Module.Endpoints {
-			c.Module.Endpoints[i].Transport.Call = time.Second
+			c.Module.Endpoints[i].Transport.Call = cmp.Or(r.timeout, time.Second)
 		}
 	}}, nil)
 	if r.remote {
@@ -182,16 +192,24 @@ func (r wideRun) play(t *testing.T) (l *lab, got programs.Results) {
 	return l, got
 }
 
-// compare plays the run with an SDK that ignores further messages, and then as it is.
-func (r wideRun) compare(t *testing.T) (narrow, wide *lab) {
-	narrow, want := wideRun{first: r.first, count: r.count, endpoint: r.endpoint, before: r.before, intercept: ignoreFurther}.play(t)
-	wide, got := r.play(t)
+// narrow returns the run with an SDK that ignores further messages.
+func (r wideRun) narrow() wideRun {
+	return wideRun{first: r.first, count: r.count, endpoint: r.endpoint, before: r.before, intercept: ignoreFurther}
+}
+
+func (r wideRun) expect(t *testing.T, want programs.Results) *lab {
+	l, got := r.play(t)
 	for address := range want {
 		if !slices.Equal(got[address], want[address]) {
 			t.Fatalf("%s:\nwide   %q\nnarrow %q", address, got[address], want[address])
 		}
 	}
-	return narrow, wide
+	return l
+}
+
+func (r wideRun) compare(t *testing.T) (narrow, wide *lab) {
+	narrow, want := r.narrow().play(t)
+	return narrow, r.expect(t, want)
 }
 
 func TestRandomProgramsGiveTheSameInWideAndNarrowCalls(t *testing.T) {
@@ -202,34 +220,61 @@ func TestRandomProgramsGiveTheSameInWideAndNarrowCalls(t *testing.T) {
 		virtual.Subtest(t, fmt.Sprint("seed=", r.first), func(t *testing.T) {
 			narrow, wide := r.compare(t)
 			const calls = "statefun_function_invocations_total"
-			if few, many := wide.metric(calls), narrow.metric(calls); few >= many || wide.metric("statefun_worker_narrowed_calls_total") > 0 {
+			if few, many := wide.metric(calls), narrow.metric(calls); few >= many || wide.metric(narrowedCalls) > 0 {
 				t.Errorf("%v wide calls for %v narrow ones, or some have failed", few, many)
 			}
 		})
 	}
 }
 
+// atRecords does something at two records of each id.
+func atRecords(do func(*statefun.Context, string) error) func(*statefun.Context, string) error {
+	return func(ctx *statefun.Context, value string) error {
+		if value == "17" || value == "43" {
+			return do(ctx, value)
+		}
+		return nil
+	}
+}
+
 func TestAWideCallCausesNoFailureOfItsOwn(t *testing.T) {
 	t.Parallel()
-	atRecord := func(do func(*statefun.Context) error) func(*statefun.Context, string) error {
-		return func(ctx *statefun.Context, value string) error {
-			if value == "17" || value == "43" {
-				return do(ctx)
-			}
-			return nil
-		}
-	}
-	fail := atRecord(func(*statefun.Context) error { return errFlaky })
-	for name, r := range map[string]wideRun{
-		"a record fails":          {before: fail},
-		"a record fails remotely": {before: fail, remote: true},
-		"a record hangs":          {before: atRecord(func(ctx *statefun.Context) error { <-ctx.Done(); return ctx.Err() })},
-		"a record is invalid":     {before: atRecord(func(*statefun.Context) error { return &statefun.InvalidMessageError{Err: errFlaky} }), remote: true},
-		"an answer is refused": {before: atRecord(func(ctx *statefun.Context) error {
+	fail := func(*statefun.Context) error { return errFlaky }
+	for name, c := range map[string]struct {
+		fault  func(*statefun.Context) error
+		remote bool
+	}{
+		"a record fails":          {fault: fail},
+		"a record fails remotely": {fault: fail, remote: true},
+		"a record hangs":          {fault: func(ctx *statefun.Context) error { <-ctx.Done(); return ctx.Err() }},
+		"an answer is refused": {fault: func(ctx *statefun.Context) error {
 			for range 2 {
 				ctx.SendAfterWithToken(time.Hour, ctx.Self(), programs.Message.Of("0"), "twice")
 			}
 			return nil
+		}},
+	} {
+		virtual.Subtest(t, name, func(t *testing.T) {
+			var tried sync.Map
+			// A failure postpones expiry by its duration, and the programs leave only a second for that.
+			r := wideRun{count: 4, remote: c.remote, endpoint: "maxAttempts: 1, ", timeout: 200 * time.Millisecond}
+			_, want := r.narrow().play(t)
+			r.before = atRecords(func(ctx *statefun.Context, value string) error {
+				if _, again := tried.LoadOrStore(ctx.Self().ID+" "+value, true); again {
+					return nil
+				}
+				return c.fault(ctx)
+			})
+			l := r.expect(t, want)
+			// A fault counts as a failure only if it has come in a narrow call.
+			if failed, repeated := l.metric(failedCalls), l.metric(narrowedCalls); repeated == 0 || failed+repeated > float64(2*r.count) {
+				t.Errorf("%d faults have led to %v failures and %v narrow repeats", 2*r.count, failed, repeated)
+			}
+		})
+	}
+	for name, r := range map[string]wideRun{
+		"a record is invalid": {remote: true, before: atRecords(func(*statefun.Context, string) error {
+			return &invoker.Invalid{Err: &statefun.InvalidMessageError{Err: errFlaky}} // The outer one is for a function in process.
 		})},
 		"the SDK refuses the field": {intercept: func(r *protocol.Request) error {
 			if len(r.Further.Invocations) > 0 {
@@ -239,48 +284,148 @@ func TestAWideCallCausesNoFailureOfItsOwn(t *testing.T) {
 		}},
 	} {
 		virtual.Subtest(t, name, func(t *testing.T) {
-			r.count, r.endpoint = 4, "onFailure: skip, maxAttempts: 1, "
+			r.count, r.endpoint = 4, "maxAttempts: 1, "
 			narrow, wide := r.compare(t)
-			const failures = "statefun_function_failures_total"
-			if wide.metric(failures) != narrow.metric(failures) || wide.metric("statefun_worker_narrowed_calls_total") == 0 {
-				t.Errorf("%v failures in place of %v, or no wide call has failed", wide.metric(failures), narrow.metric(failures))
+			if wide.metric(failedCalls) != narrow.metric(failedCalls) || wide.metric(narrowedCalls) == 0 {
+				t.Errorf("%v failures in place of %v, or no wide call has failed", wide.metric(failedCalls), narrow.metric(failedCalls))
 			}
 		})
 	}
 }
 
-func TestAFurtherRecordThatBlocksTheServerCostsNoEarlierOne(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		var isWide atomic.Bool
-		var blockedUntil atomic.Int64
-		l, _ := wideRun{
-			count: 1, endpoint: "onFailure: skip, maxAttempts: 1, ",
-			intercept: func(r *protocol.Request) error { isWide.Store(len(r.Further.Invocations) > 0); return nil },
-			before: func(ctx *statefun.Context, _ string) error {
-				if isWide.Load() {
-					blockedUntil.CompareAndSwap(0, time.Now().Add(2500*time.Millisecond).UnixMilli())
+func TestARecordThatBlocksTheServerCostsNoEarlierOne(t *testing.T) {
+	t.Parallel()
+	const blocker = 4
+	for _, policy := range []string{"retry", "skip", "dead-letter"} {
+		virtual.Subtest(t, policy, func(t *testing.T) {
+			var blockedUntil atomic.Int64
+			first := programs.TypeName(0).At("0")
+			l, got := wideRun{
+				count: 1, endpoint: "onFailure: " + policy + ", maxAttempts: 1, ",
+				before: func(ctx *statefun.Context, value string) error {
+					if value == fmt.Sprint(blocker) {
+						blockedUntil.CompareAndSwap(0, time.Now().Add(10*time.Second).UnixMilli())
+					}
+					if ctx.Self() == first && time.Now().UnixMilli() < blockedUntil.Load() {
+						<-ctx.Done()
+					}
+					return ctx.Err()
+				},
+			}.play(t)
+			if policy == "retry" && l.metric(narrowedCalls) == 0 {
+				t.Error("the record has blocked no wide call")
+			}
+			for n := 1; n < blocker; n++ {
+				if !slices.ContainsFunc(got[first.String()], func(output string) bool { return strings.HasPrefix(output, fmt.Sprint(n, " ")) }) {
+					t.Errorf("record %d has no output", n)
 				}
-				if ctx.Self().Type == programs.TypeName(0) && time.Now().UnixMilli() < blockedUntil.Load() {
-					<-ctx.Done()
+			}
+		})
+	}
+}
+
+func TestCallsStayNarrowDuringACanary(t *testing.T) {
+	t.Parallel()
+	for name, endpoint := range map[string]string{"without": "", "with": `canary: {urlPathTemplate: "http://localhost:1//next", share: 50%}, `} {
+		virtual.Subtest(t, name, func(t *testing.T) {
+			l, _ := wideRun{count: 6, remote: true, endpoint: endpoint}.play(t)
+			messages, calls := l.metric("statefun_function_inputs_total"), l.metric("statefun_function_invocations_total")
+			if wide := messages > calls; wide != (endpoint == "") {
+				t.Errorf("%v calls had %v messages", calls, messages)
+			}
+			for _, version := range []string{"old", "canary"} {
+				if endpoint != "" && l.metric("statefun_canary_calls_total", "version", version) == 0 {
+					t.Errorf("the version %q had no calls", version)
 				}
-				return ctx.Err()
-			},
-		}.play(t)
-		if failed, repeated := l.metric("statefun_function_failures_total"), l.metric("statefun_worker_narrowed_calls_total"); failed > 0 || repeated != 3 {
-			t.Errorf("%v calls have failed, and %v were repeated", failed, repeated)
+			}
+		})
+	}
+}
+
+// Each record writes the state of its name, and the record "ask" also sends a request. An hour later by
+// the records' time, only that one's state may be left.
+func TestARequestInAWideCallMovesOnlyItsOwnTTLs(t *testing.T) {
+	t.Parallel()
+	for _, story := range []string{"before ask after", "before after ask"} {
+		virtual.Subtest(t, story, func(t *testing.T) {
+			names := strings.Fields(story)
+			var together atomic.Bool
+			serve := inProcessOf(t, []statefun.Function{askingFunction(names)})
+			service := memnet.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+			t.Cleanup(service.Close)
+			module := replaced("  id: app\n", "  id: app\n"+byTime) + moduleOfPrograms(programs.NewGroup(0, 1)) +
+				fmt.Sprintf("---\nkind: statefun-kafka.v1/http-egress\nspec: {id: test/bank, url: %q}\n", service.URL+"/")
+			l := newLab(t, setting{module: module, topics: programs.Topics(""), change: func(c *Config) {
+				c.Functions = func(ctx context.Context, request *protocol.Request, a *protocol.Answer) error {
+					time.Sleep(5 * time.Millisecond)
+					err := serve(ctx, request, a)
+					if len(a.Mutations) == len(names) {
+						together.Store(true)
+					}
+					return err
+				}
+			}}, nil)
+			at := time.Now().Add(-2 * time.Hour)
+			var backlog []*kgo.Record
+			for _, value := range slices.Concat([]string{"first"}, names, []string{"read"}) { // The first call is always narrow.
+				if at = at.Add(10 * time.Second); value == "read" {
+					at = at.Add(time.Hour)
+				}
+				backlog = append(backlog, &kgo.Record{Topic: programs.Topics("")[0], Timestamp: at, Key: []byte("k"), Value: []byte(value)})
+			}
+			if err := l.manual.ProduceSync(t.Context(), backlog...).FirstErr(); err != nil {
+				t.Fatal(err)
+			}
+			l.up()
+			l.reaches(1, "the outputs are", func() int { return len(l.read("out")) })
+			if left := string(l.read("out")[0].Value); left != "[ask]" || !together.Load() {
+				t.Errorf("the states %s are left; one call has written all: %t", left, together.Load())
+			}
+		})
+	}
+}
+
+func askingFunction(names []string) statefun.Function {
+	f := statefun.Function{Type: programs.Namespace + "/*"}
+	var actions []func(ctx *statefun.Context, value string) (has bool)
+	for _, name := range names {
+		state := statefun.Value[bool](name, statefun.ExpireAfterWrite(30*time.Minute))
+		f.States = append(f.States, state)
+		actions = append(actions, func(ctx *statefun.Context, value string) bool {
+			if value == name {
+				state.Set(ctx, true)
+			}
+			has, _ := state.Get(ctx)
+			return has
+		})
+	}
+	f.Invoke = statefun.ByType(statefun.On(programs.Message, func(ctx *statefun.Context, value string) error {
+		var left []string
+		for i, act := range actions {
+			if act(ctx, value) {
+				left = append(left, names[i])
+			}
 		}
-	})
+		switch value {
+		case "ask":
+			ctx.Egress("test/bank", statefun.RequestType.Of(statefun.Request{Answer: new(false)}))
+		case "read":
+			ctx.Egress("test/out", statefun.KafkaRecord{Topic: "out", Value: fmt.Append(nil, left)})
+		}
+		return nil
+	}))
+	return f
 }
 
 func TestASlowFunctionTakesNoFurtherRecord(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		var offered atomic.Int64
 		l, _ := wideRun{
-			count: 2, endpoint: "onFailure: skip, maxAttempts: 1, ",
+			count: 2, endpoint: "maxAttempts: 1, ",
 			before:    func(*statefun.Context, string) error { time.Sleep(200 * time.Millisecond); return nil },
 			intercept: func(r *protocol.Request) error { offered.Add(int64(min(len(r.Further.Invocations), 1))); return nil },
 		}.play(t)
-		if failed := l.metric("statefun_function_failures_total") + l.metric("statefun_worker_narrowed_calls_total"); failed > 0 || offered.Load() == 0 || offered.Load() > 30 {
+		if failed := l.metric(failedCalls) + l.metric(narrowedCalls); failed > 0 || offered.Load() == 0 || offered.Load() > 30 {
 			t.Errorf("%v calls have failed, and %d were wide", failed, offered.Load())
 		}
 	})

@@ -5,7 +5,6 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
-	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
 // readTaken reads which messages of a wide call the answer is for. An SDK that does not say so has
@@ -39,24 +38,13 @@ func (c *Call) EndWide() (again bool) {
 		c.KeepTaken(&c.Effects, c.Answer.Taken != nil)
 		again = c.Widened() && c.Check(&c.Effects) != nil
 		if again {
-			c.Unwiden(0)
+			c.Unwiden()
 		}
 	case c.Widened(): // A request for states can be refused too, and may be that of a further message.
-		c.Unwiden(c.excusedTimeouts())
+		c.Unwiden()
 		again = mayBeDueToWidth(c.Err)
 	}
 	return again
-}
-
-// excusedTimeouts returns how many repeats of a wide call may time out without counting. A further
-// message may still block the whole server, and onFailure must not drop an earlier one for that.
-func (c *Call) excusedTimeouts() int {
-	const most = 3
-	failure, is := errors.AsType[*invoker.Error](c.Err)
-	if is && c.Spec.OnFailure != module.FailureRetry && (failure.Kind == invoker.KindCallTimeout || failure.Kind == invoker.KindReadTimeout) {
-		return most
-	}
-	return 0
 }
 
 // mayBeDueToWidth leaves out the failures after which a narrow call would have to wait as well.
