@@ -4,7 +4,7 @@
 // With kills and outages, each id must have the output that it has in the undisturbed run. With wrong
 // clocks the results may differ, but nothing may stall, be lost, or pass an earlier record of its
 // partition. Further runs read the histories of random programs, also beside a worker of each release
-// from 0.6.0 on.
+// from 0.6.0 on. The last run passes a backlog between a worker that makes wide calls and one of 0.7.0.
 package main
 
 import (
@@ -35,11 +35,13 @@ type trial struct {
 	faults, wrongClocks bool
 	programs            bool // random ones, in place of the stories
 	mixed               bool // the first worker is an earlier version
+	wide                bool // see wideRun
 }
 
 var trials = []trial{
 	{name: "undisturbed"}, {name: "faults", faults: true}, {name: "clocks", faults: true, wrongClocks: true},
 	{name: "programs", programs: true}, {name: "mixed", programs: true, mixed: true},
+	{name: "wide", mixed: true, wide: true},
 }
 
 func main() {
@@ -48,8 +50,8 @@ func main() {
 	flag.StringVar(&o.worker, "worker", "", "the worker's program; default: built from this repository")
 	flag.StringVar(&o.brokers, "brokers", "", "address of a broker; default: a Kafka of its own")
 	flag.StringVar(&o.order, "order", "time", "backlogOrder; with arrival, the run with faults fails")
-	flag.StringVar(&o.only, "only", "", "one run: undisturbed, faults, clocks, programs or mixed")
-	flag.StringVar(&o.earlier, "earlier", "", "the other program of the mixed run; default: each release from 0.6.0 on, built from the history")
+	flag.StringVar(&o.only, "only", "", "one run: undisturbed, faults, clocks, programs, mixed or wide")
+	flag.StringVar(&o.earlier, "earlier", "", "the other program of the runs mixed and wide; default: releases, built from the history")
 	flag.Parse()
 	o.seed = cmp.Or(o.seed, uint64(time.Now().UnixMilli()))
 	if err := o.play(); err != nil {
@@ -92,6 +94,9 @@ func (o *options) play() (err error) {
 }
 
 func (o *options) playTrial(ctx context.Context, t trial) error {
+	if t.wide {
+		return o.playWide(ctx, t)
+	}
 	if t.mixed && o.earlier == "" {
 		return o.playBesideReleases(ctx, t)
 	}

@@ -123,21 +123,26 @@ func (r *run) each(do func(*process.Worker) error) error {
 }
 
 // startAll starts the workers that are down, and waits until all are ready.
-func (r *run) startAll(ctx context.Context) (err error) {
+func (r *run) startAll(ctx context.Context) error {
 	for i, w := range r.workers {
 		if w != nil {
 			continue
 		}
-		name, program := fmt.Sprint("worker-", i), r.worker
-		if r.mixed && i == 0 {
-			program = r.earlier
-		}
-		cmd := exec.Command(program, "run", "--module", r.path("module.yaml"), "--state-dir", r.path(name), "--worker-id", name, "--admin-addr", "127.0.0.1:0")
-		if r.workers[i], err = process.StartWorker(name, process.LogFile(r.dir, r.application+"-"+name), cmd); err != nil {
+		if err := r.start(i); err != nil {
 			return err
 		}
 	}
 	return r.each(func(w *process.Worker) error { return w.AwaitReady(ctx) })
+}
+
+func (r *run) start(i int) (err error) {
+	name, program := fmt.Sprint("worker-", i), r.worker
+	if r.mixed && i == older {
+		program = r.earlier
+	}
+	cmd := exec.Command(program, "run", "--module", r.path("module.yaml"), "--state-dir", r.path(name), "--worker-id", name, "--admin-addr", "127.0.0.1:0")
+	r.workers[i], err = process.StartWorker(name, process.LogFile(r.dir, r.application+"-"+name), cmd)
+	return err
 }
 
 // disturb makes three outages: a clean stop of all workers, a kill of all, and a kill of one. The
