@@ -256,8 +256,25 @@ func (v *moduleVersion) reroute() {
 		p.task.Queues.Reroute(moved)
 	}
 	for fn := range functions {
-		if moved(fn) {
+		_, was := before.Batch(fn)
+		_, is := w.router.Batch(fn)
+		if is && !was {
+			v.abandonKeyedCalls(fn)
+		}
+		if moved(fn) || is && !was {
 			w.failures.RetryFunction(fn, false, w.now)
+		}
+	}
+}
+
+// abandonKeyedCalls gives back the messages of a function that takes batches from now on. Its calls in
+// flight lack the headers of a batch, so they would fail until their time is up, also those that have
+// not failed yet.
+func (v *moduleVersion) abandonKeyedCalls(fn protocol.TypeName) {
+	for c := range v.w.dispatcher.Calls() {
+		if c.Target.Type == fn && c.Current() {
+			v.w.failures.Abandon(c, v.w.now)
+			c.Task.Queues.AbandonCall(c.Target)
 		}
 	}
 }
