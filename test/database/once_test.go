@@ -229,6 +229,15 @@ func gapsReplaysAndEpochs(l lab) {
 	if !strings.HasSuffix(log.String(), "records=1\n") {
 		l.Errorf("the log is %q", &log)
 	}
+	l.call(l.store, request(place{offset: 5, epoch: -1}), 200)
+	var scattered []place // as in a compacted topic
+	for i := range int64(400) {
+		scattered = append(scattered, place{offset: 200 + 2*i})
+	}
+	for range 2 {
+		l.call(l.store, request(scattered...), 200)
+		l.finds("SELECT count(*) FROM numbers", "405")
+	}
 }
 
 func sideBySide(l lab) {

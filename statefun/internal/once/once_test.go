@@ -40,6 +40,26 @@ func compare(t *testing.T, r ranges, model []bool) {
 	}
 }
 
+func TestARecordIsMissingOnceWhetherOrNotItsEpochIsKnown(t *testing.T) {
+	w := written{}
+	for i, c := range []struct {
+		Place
+		missing bool
+	}{
+		{Place{Offset: 0, Epoch: unknownEpoch}, true},
+		{Place{Offset: 0, Epoch: 3}, false},
+		{Place{Offset: 2, Epoch: 3}, true},
+		{Place{Offset: 2, Epoch: unknownEpoch}, false},
+		{Place{Offset: 2, Epoch: 4}, true},          // The log was cut.
+		{Place{Offset: 2, Epoch: 3, Gap: 1}, false}, // A later reading skips the dead letter at offset 1.
+		{Place{Offset: 1, Epoch: 3}, true},
+	} {
+		if got := w.add(c.Place); got != c.missing {
+			t.Errorf("step %d: %+v is missing: %v", i, c.Place, got)
+		}
+	}
+}
+
 func TestTheEffectsOfStatements(t *testing.T) {
 	for text, want := range map[string][2]effect{ // in PostgreSQL, and in SQLite
 		"":                                   {stays, stays},

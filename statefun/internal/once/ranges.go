@@ -2,17 +2,26 @@ package once
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 )
 
 const (
-	insertRange = "INSERT INTO statefun_written VALUES ($1, $2, $3, $4, $5, $6, $7)"
+	insertRanges = "INSERT INTO statefun_written VALUES "
 	// Unlike an advisory lock, the update of a row also stops a writer whose snapshot is old.
-	lockSource = insertRange + " ON CONFLICT (" + primaryKey + ") DO UPDATE SET start_offset = -1"
+	lockSource = insertRanges + "($1, $2, $3, $4, $5, $6, $7) ON CONFLICT (" + primaryKey + ") DO UPDATE SET start_offset = -1"
 	takeRanges = `DELETE FROM statefun_written
     WHERE function_name = $1 AND topic = $2 AND topic_id = $3 AND topic_partition = $4 AND stop_offset >= $5 AND start_offset <= $6
     RETURNING leader_epoch, start_offset, stop_offset`
 )
+
+// unknownEpoch is that of a record which an older worker has stored, as a waiting message or a dead letter.
+const unknownEpoch = -1
+
+// rangesAtOnce keeps a statement within the 999 parameters of old versions of SQLite. In the backlog of
+// a compacted topic, each record may have a range of its own.
+const rangesAtOnce = 300
 
 // ranges are sorted bounds: a start, the stop behind its last offset, the next start, and so on.
 type ranges []int64
@@ -37,6 +46,21 @@ func (r ranges) with(start, stop int64) ranges {
 	return slices.Replace(r, first, last, bounds...)
 }
 
+// written has the ranges of a partition by their epochs.
+type written map[int64]ranges
+
+// add adds a record with its gap if it is missing, and reports whether it was. An unknown epoch matches
+// every other, because a reset of the offsets gives the same record with its true one.
+func (w written) add(p Place) (missing bool) {
+	for epoch, r := range w {
+		if (epoch == p.Epoch || epoch == unknownEpoch || p.Epoch == unknownEpoch) && r.has(p.Offset) {
+			return false
+		}
+	}
+	w[p.Epoch] = w[p.Epoch].with(p.Offset-p.Gap, p.Offset+1)
+	return true
+}
+
 // claim waits for other writers of the partition, stores the ranges of the records, and returns
 // the indexes of those that were missing.
 func (b *Batch) claim(ctx context.Context, s session) (missing []int, err error) {
@@ -48,14 +72,13 @@ func (b *Batch) claim(ctx context.Context, s session) (missing []int, err error)
 		return nil, err
 	}
 	for i, p := range b.Places {
-		if !epochs[p.Epoch].has(p.Offset) {
+		if epochs.add(p) {
 			missing = append(missing, i)
 		}
-		epochs[p.Epoch] = epochs[p.Epoch].with(p.Offset-p.Gap, p.Offset+1)
 	}
-	for epoch, written := range epochs {
-		for bounds := range slices.Chunk(written, 2) {
-			if _, err := s.ExecContext(ctx, insertRange, b.arguments(epoch, bounds[0], bounds[1])...); err != nil {
+	for epoch, all := range epochs {
+		for some := range slices.Chunk(all, 2*rangesAtOnce) {
+			if err := b.insert(ctx, s, epoch, some); err != nil {
 				return nil, err
 			}
 		}
@@ -63,8 +86,18 @@ func (b *Batch) claim(ctx context.Context, s session) (missing []int, err error)
 	return missing, nil
 }
 
+func (b *Batch) insert(ctx context.Context, s session, epoch int64, r ranges) error {
+	arguments, rows := b.arguments(epoch), make([]string, 0, len(r)/2)
+	for bounds := range slices.Chunk(r, 2) {
+		arguments = append(arguments, bounds[0], bounds[1])
+		rows = append(rows, fmt.Sprintf("($1, $2, $3, $4, $5, $%d, $%d)", len(arguments)-1, len(arguments)))
+	}
+	_, err := s.ExecContext(ctx, insertRanges+strings.Join(rows, ", "), arguments...)
+	return err
+}
+
 // takeNear deletes the ranges that the batch may touch, and returns them by epoch.
-func (b *Batch) takeNear(ctx context.Context, s session) (map[int64]ranges, error) {
+func (b *Batch) takeNear(ctx context.Context, s session) (written, error) {
 	from, to := b.Places[0].Offset, int64(0)
 	for _, p := range b.Places {
 		from, to = min(from, p.Offset-p.Gap), max(to, p.Offset+1)
@@ -74,7 +107,7 @@ func (b *Batch) takeNear(ctx context.Context, s session) (map[int64]ranges, erro
 		return nil, err
 	}
 	defer func() { _ = rows.Close() }()
-	epochs := map[int64]ranges{}
+	epochs := written{}
 	for rows.Next() {
 		var epoch, start, stop int64
 		if err := rows.Scan(&epoch, &start, &stop); err != nil {

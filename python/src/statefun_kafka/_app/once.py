@@ -28,8 +28,9 @@ _INSERT = "INSERT INTO statefun_written VALUES (?, ?, ?, ?, ?, ?, ?)"
 _LOCK = f"{_INSERT} ON CONFLICT ({_KEY}) DO UPDATE SET start_offset = -1"
 _TAKE = """DELETE FROM statefun_written
     WHERE function_name = ? AND topic = ? AND topic_id = ? AND topic_partition = ?
-        AND leader_epoch = ? AND stop_offset >= ? AND start_offset <= ?
-    RETURNING start_offset, stop_offset"""
+        AND stop_offset >= ? AND start_offset <= ?
+    RETURNING leader_epoch, start_offset, stop_offset"""
+_UNKNOWN_EPOCH = -1  # of a record that an older worker has stored, as a waiting message or a dead letter
 
 # IF NOT EXISTS alone races, and needs the right to create even if the table exists.
 _CREATE = f"""DO $$ BEGIN IF to_regclass('statefun_written') IS NULL THEN
@@ -247,20 +248,32 @@ def _claim_of(run: _Run, function: str, origin: Origin, records: list[Record[Any
     partition = function, origin.source, origin.topic_id, origin.partition
     near = min([each.offset - each._gap for each in records]), max([each.offset for each in records]) + 1
     # Unlike an advisory lock, the update of a row also stops a writer whose snapshot is old.
-    ranges = run([(_LOCK, (*partition, -1, -1, -1)), (_TAKE, (*partition, origin.epoch, *near))])
-    bounds = [bound for each in sorted(ranges) for bound in each]
-    new = [each for each in records if _add(bounds, each)]
-    run([(_INSERT, (*partition, origin.epoch, *bounds[at : at + 2])) for at in range(0, len(bounds), 2)])
+    ranges = run([(_LOCK, (*partition, -1, -1, -1)), (_TAKE, (*partition, *near))])
+    written: dict[int, list[int]] = {origin.epoch: []}
+    for epoch, start, stop in sorted(ranges):
+        written.setdefault(epoch, []).extend((start, stop))
+    # An unknown epoch matches every other, because a reset of the offsets gives the same record with its true one.
+    for epoch, others in written.items():
+        if epoch != origin.epoch and _UNKNOWN_EPOCH in (epoch, origin.epoch):
+            records = [each for each in records if not _has(others, each.offset)]
+    own = written[origin.epoch]
+    new = [each for each in records if _add(own, each)]
+    run([(_INSERT, (*partition, epoch, *bounds[at : at + 2])) for epoch, bounds in written.items() for at in range(0, len(bounds), 2)])
     return new
 
 
+def _has(bounds: list[int], offset: int) -> bool:
+    return bisect_right(bounds, offset) % 2 == 1
+
+
 def _add(bounds: list[int], record: Record[Any]) -> bool:
-    """Adds a record and its gap to sorted ranges, each a start and a stop. The result is whether the record is new."""
+    """Adds a new record and its gap to sorted ranges, each a start and a stop. The result is whether the record is new."""
     start, stop = record.offset - record._gap, record.offset + 1
     if bounds and bounds[-1] == start:
         bounds[-1] = stop
         return True
-    is_new = bisect_right(bounds, record.offset) % 2 == 0
+    if _has(bounds, record.offset):
+        return False
     first, last = bisect_left(bounds, start), bisect_right(bounds, stop)
     bounds[first:last] = [start][first % 2 :] + [stop][last % 2 :]
-    return is_new
+    return True
