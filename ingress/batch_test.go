@@ -2,6 +2,7 @@ package ingress
 
 import (
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -45,40 +46,81 @@ func TestABatchAndAKeyedFunctionShareATopic(t *testing.T) {
 	}
 }
 
-// Readers begin anywhere, and are set back.
+// What lies at an offset of a simulated log. Fetches show nothing of the last two.
+const (
+	valid = iota
+	invalid
+	skipped
+	marker
+	aborted
+	compacted
+)
+
+// gapAt gives an offset to a decoder. The result is its gap, or -1 if it became no message.
+func gapAt(t *testing.T, d *Decoder, kind, offset int) int {
+	t.Helper()
+	r := &kgo.Record{Topic: "names", Offset: int64(offset)}
+	if kind == marker {
+		d.Pass(r)
+	}
+	if kind >= marker {
+		return -1
+	}
+	r.Value = [][]byte{valid: []byte("v"), invalid: make([]byte, 1000), skipped: nil}[kind]
+	got, err := d.Decode(r)
+	if (err != nil) != (kind == invalid) {
+		t.Fatalf("offset %d: %v", offset, err)
+	}
+	if kind != valid {
+		return -1
+	}
+	gap, _ := strconv.Atoi(batchHeader(got[0], protocol.GapKey))
+	return gap
+}
+
+// Readers begin anywhere and are set back, while the log grows and is compacted. Any record that one
+// of them has read may be a dead letter.
 func TestAGapNeverCoversARecordThatCanBeReplayed(t *testing.T) {
-	const valid, invalid, skipped, marker = 0, 1, 2, 3
-	values := [][]byte{valid: []byte("v"), invalid: make([]byte, 1000), skipped: nil}
 	for seed := range uint64(200) {
-		random, d := rand.New(rand.NewPCG(seed, 0)), batchDecoder(greeter)
-		kinds := make([]int, 200)
-		for i := range kinds {
-			kinds[i] = random.IntN(marker + 1)
+		random := rand.New(rand.NewPCG(seed, 0))
+		var kinds []int
+		read := map[int]bool{}
+		for range 4 {
+			d, offset := batchDecoder(greeter), random.IntN(len(kinds)+1)
+			for range 100 {
+				for len(kinds) < offset+5 {
+					kinds = append(kinds, random.IntN(aborted+1))
+				}
+				if at := random.IntN(len(kinds)); random.IntN(3) == 0 {
+					kinds[at] = compacted
+				}
+				d.LogEndsAt(int64(len(kinds)))
+				for at := offset - gapAt(t, d, kinds[offset], offset); at < offset; at++ {
+					if read[at] || kinds[at] < skipped {
+						t.Fatalf("seed %d: the gap of offset %d covers offset %d", seed, offset, at)
+					}
+				}
+				read[offset] = read[offset] || kinds[offset] < skipped
+				if offset++; random.IntN(30) == 0 {
+					offset = max(offset-random.IntN(15), 0)
+				}
+			}
 		}
-		steady := false // the record before the gap was read in this run
-		for offset := random.IntN(20); offset < len(kinds); offset++ {
-			if random.IntN(30) == 0 {
-				offset, steady = max(offset-random.IntN(15), 0), false
-			}
-			if kinds[offset] == marker {
-				continue
-			}
-			got, err := d.Decode(&kgo.Record{Topic: "names", Offset: int64(offset), Value: values[kinds[offset]]})
-			if (err != nil) != (kinds[offset] == invalid) {
-				t.Fatalf("seed %d, offset %d: %v", seed, offset, err)
-			}
-			empty := 0
-			for empty < offset && kinds[offset-empty-1] >= skipped {
-				empty++
-			}
-			gap := empty
-			if kinds[offset] == valid {
-				gap, _ = strconv.Atoi(batchHeader(got[0], protocol.GapKey))
-			}
-			if gap > empty || steady && gap != empty {
-				t.Fatalf("seed %d: offset %d has the gap %d behind %d empty offsets", seed, offset, gap, empty)
-			}
-			steady = steady || kinds[offset] < skipped
+	}
+}
+
+// Otherwise a database would keep a range for each transaction.
+func TestAGapGoesOverWhatNobodyCanHaveRead(t *testing.T) {
+	d := batchDecoder(greeter)
+	d.LogEndsAt(7)
+	var gaps []int
+	for offset, kind := range []int{valid, marker, skipped, valid, compacted, marker, valid, aborted, marker, compacted, valid} {
+		if gap := gapAt(t, d, kind, offset); gap >= 0 {
+			gaps = append(gaps, gap)
 		}
+		d.LogEndsAt(100)
+	}
+	if want := []int{0, 2, 1, 3}; !slices.Equal(gaps, want) {
+		t.Errorf("the gaps are %v, want %v", gaps, want)
 	}
 }

@@ -15,12 +15,14 @@ const (
 	SourceKey = "statefun.kafka/source"
 	// TopicIDKey has the TopicIDText of the topic.
 	TopicIDKey = "statefun.kafka/topic-id"
-	// LeaderEpochKey has the epoch of the leader that wrote the record, or -1. After Kafka has cut a
-	// log, it tells the records apart that have had the same offset.
+	// LeaderEpochKey has the epoch of the leader that wrote the record. After Kafka has cut a log, it
+	// tells the records apart that have had the same offset. It is -1 if an older version has stored
+	// the record, which is then the same record as one of any epoch.
 	LeaderEpochKey = "statefun.kafka/leader-epoch"
 	// GapKey counts the offsets just before the record that hold nothing for functions: markers, and
-	// records that are aborted, compacted or skipped by their type. An invalid record is no part of a
-	// gap, because it may be replayed. A missing header means 0.
+	// records that are aborted or skipped by their type. An invalid record is no part of a gap, because
+	// it may be replayed, and neither is a compacted one that may have been read before. A missing
+	// header means 0.
 	GapKey = "statefun.kafka/gap"
 )
 

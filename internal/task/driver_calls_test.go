@@ -53,7 +53,7 @@ func (d *driver) request(c *Call) {
 		return
 	}
 	first, latest := c.Times()
-	d.note("call", c.Target, first, latest, c.Since(), c.Waited, c.Bytes, c.Retry, c.ByTime(), c.CarriesDelayed(), c.Origin(0), needsStore)
+	d.note("call", c.Target, first, latest, c.Since(), c.Waited, c.Bytes, c.Retry, c.ByTime(), c.CarriesDelayed(), c.Origin(0).Place(), needsStore)
 	d.printf("%q", must(c.Request(nil, protocol.Generation3)))
 }
 
@@ -202,7 +202,7 @@ func (d *driver) fail(c *Call) {
 // giveUp ends messages without their function. Some come back, as replayed dead letters do.
 func (d *driver) giveUp(dropped []Dropped) {
 	for _, m := range dropped {
-		d.note("dropped", textOf(m.Invocation), m.Origin)
+		d.note("dropped", textOf(m.Invocation), PlaceOf(m.Origin))
 		d.done = append(d.done, textOf(m.Invocation))
 		d.task.Web.GiveUp(&m.Envelope, d.clock())
 		if web.Caller(m.Target, m.Invocation) != nil && d.oneIn(2) {

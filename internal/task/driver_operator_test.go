@@ -126,7 +126,7 @@ func (d *driver) inspect() {
 		d.note("function", use, k.Queues.BacklogOf(a.Type), k.Ordering.Oldest(a.Type), k.Queues.IsMostlyPaused(a.Type))
 		d.note("judged", must(k.Ordering.JudgedAt(a, "s", d.clock())).UnixMilli(), k.Timers.IsAhead(a, d.gate.Lane(a.Type), d.now))
 		for _, m := range must(k.Messages(a, 5)) {
-			d.note("waits", textOf(m.Invocation), m.Arrived.UnixMilli(), m.InCall, m.Origin)
+			d.note("waits", textOf(m.Invocation), m.Arrived.UnixMilli(), m.InCall, PlaceOf(m.Origin))
 		}
 	}
 }

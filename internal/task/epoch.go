@@ -1,6 +1,7 @@
 package task
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -46,6 +47,31 @@ func Epoch(p state.Progress) int32 {
 
 // Epoch is the newest leader epoch that the source was read in.
 func (s *Source) Epoch() int32 { return s.epoch }
+
+// An EpochStart says that the records from an offset on were written in a leader epoch.
+type EpochStart struct {
+	Offset int64
+	Epoch  int32
+}
+
+// NoteEpochs gives records the epochs for their origins, before they are handed in. Epoch would not do
+// for that: it is the newest one, and older records may still wait, or be read again after a crash.
+func (s *Source) NoteEpochs(starts []EpochStart) {
+	for _, start := range starts {
+		if n := len(s.epochs); n == 0 || s.epochs[n-1].Epoch != start.Epoch {
+			s.epochs = append(s.epochs, start)
+		}
+	}
+}
+
+func (s *Source) epochOf(offset int64) int32 {
+	for _, start := range slices.Backward(s.epochs) {
+		if start.Offset <= offset {
+			return start.Epoch
+		}
+	}
+	return UnknownEpoch
+}
 
 // Enter says that the record at offset, which is not handed in yet, was written in a leader epoch. It must be said before a
 // record of a newer epoch than Epoch is handed in, and may be said of any.

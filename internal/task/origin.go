@@ -9,18 +9,47 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/protofield"
 )
 
-// Origin is the place of the ingress record that a message was.
-type Origin struct {
+// A Place is where an ingress record lies.
+type Place struct {
 	Topic     string
 	Partition int32
 	Offset    int64
+}
+
+// Origin is the ingress record that a message was. Its leader epoch tells it from a record that takes
+// its place after Kafka has cut the log, which a database has to know if the message ends in a batch.
+type Origin struct {
+	Topic     string
+	Partition int32
+	epoch     uint32 // the leader epoch plus one, so that zero means UnknownEpoch
+	Offset    int64
+}
+
+// Place is where the record lies or lay.
+func (o Origin) Place() Place { return Place{o.Topic, o.Partition, o.Offset} }
+
+// PlaceOf is the place of an origin that may be nil.
+func PlaceOf(o *Origin) *Place {
+	if o == nil {
+		return nil
+	}
+	return new(o.Place())
+}
+
+// Epoch is the leader epoch of the record, or UnknownEpoch if an older version has stored the message.
+func (o Origin) Epoch() int32 { return int32(o.epoch) - 1 }
+
+// In returns the origin with a leader epoch.
+func (o Origin) In(epoch int32) Origin {
+	o.epoch = uint32(max(epoch, UnknownEpoch) + 1)
+	return o
 }
 
 // A message that leaves its source, for a pending row or for another partition, takes its origin along in a field behind its
 // Invocation. That message has no such field: versions that do not know it pass it on to the function, which skips it. This version
 // takes it off when it reads the message.
 //
-//	1000 origin: 1 topic, 2 partition, 3 offset
+//	1000 origin: 1 topic, 2 partition, 3 offset, 4 leader epoch plus one
 const originField protowire.Number = 1000
 
 // originBytes bounds an origin with the name of the function, which a row has twice. A record of the changelog has 1,024 bytes for
@@ -32,7 +61,12 @@ func (s *Source) Origin(offset int64) *Origin {
 	if !s.Ingress {
 		return nil
 	}
-	return &Origin{s.Topic, s.Partition, offset}
+	o := s.origin(offset)
+	return &o
+}
+
+func (s *Source) origin(offset int64) Origin {
+	return Origin{Topic: s.Topic, Partition: s.Partition, Offset: offset}.In(s.epochOf(offset))
 }
 
 // AppendTo returns a message that has the origin behind its Invocation, which is copied. A nil origin changes nothing.
@@ -56,7 +90,11 @@ func (o *Origin) size(fn protocol.TypeName) int {
 }
 
 func (o *Origin) contentSize() int {
-	return 3 + protowire.SizeBytes(len(o.Topic)) + protowire.SizeVarint(uint64(o.Partition)) + protowire.SizeVarint(uint64(o.Offset))
+	size := 3 + protowire.SizeBytes(len(o.Topic)) + protowire.SizeVarint(uint64(o.Partition)) + protowire.SizeVarint(uint64(o.Offset))
+	if o.epoch > 0 {
+		size += 1 + protowire.SizeVarint(uint64(o.epoch))
+	}
+	return size
 }
 
 func (o *Origin) append(dst []byte, fn protocol.TypeName) []byte {
@@ -67,7 +105,11 @@ func (o *Origin) append(dst []byte, fn protocol.TypeName) []byte {
 	dst = protowire.AppendVarint(dst, uint64(o.contentSize()))
 	dst = protowire.AppendString(protowire.AppendTag(dst, 1, protowire.BytesType), o.Topic)
 	dst = protowire.AppendVarint(protowire.AppendTag(dst, 2, protowire.VarintType), uint64(o.Partition))
-	return protowire.AppendVarint(protowire.AppendTag(dst, 3, protowire.VarintType), uint64(o.Offset))
+	dst = protowire.AppendVarint(protowire.AppendTag(dst, 3, protowire.VarintType), uint64(o.Offset))
+	if o.epoch == 0 {
+		return dst
+	}
+	return protowire.AppendVarint(protowire.AppendTag(dst, 4, protowire.VarintType), uint64(o.epoch))
 }
 
 // CutOrigin takes the origin off an Invocation that has one behind it.
@@ -108,6 +150,8 @@ func parseOrigin(b []byte) *Origin {
 			o.Partition = int32(f.Varint())
 		case f.IsVarint(3):
 			o.Offset = int64(f.Varint())
+		case f.IsVarint(4):
+			o.epoch = uint32(f.Varint())
 		}
 		b = rest
 	}

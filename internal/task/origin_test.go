@@ -22,7 +22,7 @@ func TestTheOriginOfAnInputOutlivesItsSource(t *testing.T) {
 	target := address("f/K")
 	sent := newMessage(target, nil, "hello")
 	w.task.Arrive(source, 41, []protocol.Envelope{sent}, 1000)
-	want := Origin{"in", 3, 41}
+	want := Origin{Topic: "in", Partition: 3, Offset: 41}
 	check := func(when string) {
 		t.Helper()
 		queue, err := w.task.Messages(target, 10)
@@ -73,7 +73,7 @@ func TestTheOriginCrossesToAnotherPartition(t *testing.T) {
 	w.task.Arrive(mailbox, 1, []protocol.Envelope{newMessage(address("f/K"), &sent.Target, "from a function")}, 1000)
 	for _, when := range []string{"at once", "as rows"} {
 		queue := must(w.task.Messages(sent.Target, 10))
-		if len(queue) != 3 || *queue[0].Origin != (Origin{"in", 3, 41}) || *queue[1].Origin != (Origin{"in", 3, 42}) || queue[2].Origin != nil {
+		if len(queue) != 3 || queue[0].Origin.Place() != (Place{"in", 3, 41}) || queue[1].Origin.Place() != (Place{"in", 3, 42}) || queue[2].Origin != nil {
 			t.Errorf("%s: %+v", when, queue)
 		}
 		if !bytes.Equal(queue[0].Invocation, sent.Invocation) || !bytes.Equal(queue[1].Invocation, sent.Invocation) {
@@ -87,7 +87,7 @@ func TestTheOriginCrossesToAnotherPartition(t *testing.T) {
 
 // The largest message must not become too large for the changelog because of its origin.
 func TestAnOriginIsLeftOutWhereTheNameOfTheFunctionTakesItsRoom(t *testing.T) {
-	o := &Origin{strings.Repeat("t", 249), 1 << 30, 1 << 62}
+	o := &Origin{strings.Repeat("t", 249), 1 << 30, 1 << 30, 1 << 62}
 	e := newMessage(address("f/K"), nil, "hello")
 	if got := o.AppendTo(e); len(got.Invocation)-len(e.Invocation) != o.size(e.Target.Type) || o.size(e.Target.Type) == 0 {
 		t.Errorf("it takes %d bytes, counted are %d", len(got.Invocation)-len(e.Invocation), o.size(e.Target.Type))
@@ -101,7 +101,7 @@ func TestAnOriginIsLeftOutWhereTheNameOfTheFunctionTakesItsRoom(t *testing.T) {
 func FuzzCutOrigin(f *testing.F) {
 	sent := newMessage(address("f/K"), nil, "hello")
 	f.Add(sent.Invocation)
-	f.Add((&Origin{"in", 3, 41}).AppendTo(sent).Invocation)
+	f.Add((&Origin{Topic: "in", Partition: 3, Offset: 41}).AppendTo(sent).Invocation)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		rest, o := CutOrigin(b)
 		if !bytes.HasPrefix(b, rest) {

@@ -1,6 +1,10 @@
 package task
 
-import "time"
+import (
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/state"
+)
 
 // This file serves the functions that take the records of a partition in batches.
 
@@ -20,21 +24,25 @@ func (q *Queue) ShortOf(messages int, bytes int64, window int) (since time.Time,
 	return time.UnixMilli(first.arrived), int64(len(q.head))*first.cost() < bytes
 }
 
-// KeepCommitted ends a call behind its first records that are of one partition and have committed rows,
-// so that no crash reads them from their topic again. It reports false if there are none.
-func (c *Call) KeepCommitted() (bool, error) {
-	first, n := c.Origin(0), 0
-	for ; n < len(c.Inputs) && c.Queue.head[n].seq != 0; n++ {
-		row, err := c.Task.Rows.Store.Get(pendingKey(c.Target, c.Queue.head[n].seq))
-		if err != nil {
-			return false, err
-		}
-		if o := c.Origin(n); row == nil || o.Topic != first.Topic || o.Partition != first.Partition {
-			break
+// KeepOnePartition ends a call behind its first records that are of one partition.
+func (c *Call) KeepOnePartition() {
+	first := c.Origin(0)
+	for n := range c.Inputs {
+		if o := c.Origin(n); o.Topic != first.Topic || o.Partition != first.Partition {
+			c.keep(n)
+			return
 		}
 	}
-	if n > 0 {
-		c.keep(n)
+}
+
+// FirstTopicID is the id by which databases know a topic, whatever its id is now: the one that its
+// cluster told when the application began to read it, or none. An upgrade may give a cluster ids, and
+// a database would then take records that it has written for those of another topic.
+func (t *Task) FirstTopicID(topic string, now [16]byte) ([16]byte, error) {
+	row, err := t.Rows.Get(state.IngressKey(topic))
+	if err != nil || row == nil {
+		return state.ToldID(now), err
 	}
-	return n > 0, nil
+	begun, err := state.ParseIngress(row)
+	return state.ToldID(begun.TopicID), err
 }

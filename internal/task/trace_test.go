@@ -34,7 +34,7 @@ func TestTheTraceOfAnInputOutlivesARestart(t *testing.T) {
 	if want := protocol.AppendToFunction(nil, target, nil, [][]byte{sent.Invocation}); !bytes.Equal(request, want) {
 		t.Errorf("the function is sent %x, want %x", request, want)
 	}
-	if dropped := c.Drop(); dropped[0].Origin == nil || *dropped[0].Origin != (Origin{"in", 3, 41}) {
+	if dropped := c.Drop(); dropped[0].Origin == nil || *dropped[0].Origin != (Origin{Topic: "in", Partition: 3, Offset: 41}) {
 		t.Errorf("%+v", dropped)
 	}
 }

@@ -349,49 +349,14 @@ func TestRecordsThatWaitAtTheirKeysJoinBatchesOnceTheModuleIsCorrected(t *testin
 				t.Fatal(err)
 			}
 			l.put("in", 1, "bob", "v")
-			time.Sleep(3 * time.Minute)
 			if got := l.hasRows(5); !slices.Equal(got, []string{"0/0:ada", "0/1:", "1/0:ada", "1/1:bob", "1/2:bob"}) {
 				t.Errorf("the rows are %q", got)
 			}
-			_, got := l.calls()
-			slices.Sort(got)
-			if known, lost := l.identity(0), l.identity(-1); !slices.Equal(got, []string{lost, lost, lost, known, known}) {
+			if _, got := l.calls(); !slices.Equal(slices.Compact(got), []string{l.identity(0)}) {
 				t.Errorf("the records are of %q", got)
 			}
 		})
 	}
-}
-
-// A database would write a record twice that it gets first without its leader epoch, and then with it.
-func TestARecordKeepsItsIdentityIfACrashFollowsTheCorrectionOfTheModule(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		l := newBatchLab(t, 1, keyedTargets)
-		held := newGate("ada")
-		l.become(held.behind(func(ctx context.Context, call *callOf, r *reply) error {
-			if string(call.arguments[0]) == "first" {
-				return nil
-			}
-			return l.store(ctx, call, r)
-		}))
-		l.up()
-		l.put("in", 0, "ada", "first")
-		l.reaches(1, "held calls", held.held)
-		l.put("in", 0, "ada", "second")
-		time.Sleep(time.Second)
-		l.file.change(keyedTargets, batchTargets("size: 10"))
-		time.Sleep(time.Second)
-		_, release := l.blockEndTxn(kerr.TransactionAbortable)
-		held.open()
-		l.hasCallsAfter(time.Second)
-		l.kill()
-		release()
-		l.become(l.store)
-		l.up()
-		l.hasRows(2)
-		if _, got := l.calls(); !slices.Equal(got, []string{l.identity(0), l.identity(0)}) {
-			t.Errorf("the records are of %q", got)
-		}
-	})
 }
 
 func TestTheDeadLetterOfAnOlderWorkerIsReplayedIntoABatch(t *testing.T) {

@@ -80,12 +80,15 @@ func (t *Topic) OfMessage(d task.Dropped, reason string, err error) *kgo.Record 
 	headers, origin := carried(d.Invocation)
 	if o := d.Origin; o != nil {
 		origin[HeaderTopic], origin[HeaderPartition], origin[HeaderOffset] = o.Topic, strconv.Itoa(int(o.Partition)), strconv.FormatInt(o.Offset, 10)
+		if o.Epoch() != task.UnknownEpoch {
+			origin[HeaderLeaderEpoch] = strconv.Itoa(int(o.Epoch()))
+		}
 	}
 	added := []kgo.RecordHeader{
 		header(HeaderReason, reason), header(HeaderDetail, brief(err)),
 		header(HeaderAddress, d.Target.String()), header(HeaderApplication, t.Application),
 	}
-	for _, name := range []string{HeaderTopic, HeaderPartition, HeaderOffset, HeaderTimestamp} {
+	for _, name := range []string{HeaderTopic, HeaderPartition, HeaderOffset, HeaderTimestamp, HeaderLeaderEpoch} {
 		if text, known := origin[name]; known {
 			added = append(added, header(name, text))
 		}

@@ -28,7 +28,7 @@ const (
 	HeaderTimestamp = HeaderPrefix + "timestamp" // of the record; see timeFormat
 
 	HeaderTopicID     = HeaderPrefix + "topic-id"     // of an invalid record; see Identity
-	HeaderLeaderEpoch = HeaderPrefix + "leader-epoch" // of an invalid record
+	HeaderLeaderEpoch = HeaderPrefix + "leader-epoch" // of the ingress record
 
 	HeaderAttempts     = HeaderPrefix + "attempts"      // that failed in a row before a message was given up
 	HeaderFirstFailure = HeaderPrefix + "first-failure" // when the first of them failed
@@ -61,22 +61,16 @@ func Identity(topicID [16]byte, leaderEpoch int32) []kgo.RecordHeader {
 	return []kgo.RecordHeader{header(HeaderTopicID, protocol.TopicIDText(topicID)), header(HeaderLeaderEpoch, strconv.Itoa(int(leaderEpoch)))}
 }
 
-// identity is what Identity was given.
-type identity struct {
-	topicID     [16]byte
-	leaderEpoch int32
-}
-
-// parseIdentity returns nil for a letter without these headers.
-func parseIdentity(topicID, leaderEpoch string) *identity {
-	id, wrongID := base64.RawURLEncoding.DecodeString(topicID)
-	epoch, wrongEpoch := strconv.ParseInt(leaderEpoch, 10, 32)
-	if wrongID != nil || wrongEpoch != nil {
+// parseTopicID returns nil for a letter without that header.
+func parseTopicID(texts map[string]string) *[16]byte {
+	text, has := texts[HeaderTopicID]
+	decoded, err := base64.RawURLEncoding.DecodeString(text)
+	if !has || err != nil {
 		return nil
 	}
-	found := &identity{leaderEpoch: int32(epoch)}
-	copy(found.topicID[:], id)
-	return found
+	var id [16]byte
+	copy(id[:], decoded)
+	return &id
 }
 
 // originHeaders are the names in a dead-letter record of what a message tells of its ingress record.

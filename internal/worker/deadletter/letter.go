@@ -30,7 +30,7 @@ type Letter struct {
 	LeftOut   int               // bytes of the value, if the topic did not take it
 
 	lostHeaders bool      // the topic did not take them
-	identity    *identity // of an invalid record; nil: an older version wrote the letter
+	topicID     *[16]byte // of an invalid record; nil: an older version wrote the letter
 
 	Attempts              int // that failed in a row, 0: not known
 	FirstFailure          time.Time
@@ -56,7 +56,7 @@ func Parse(r *kgo.Record) Letter {
 	moment := func(name string) time.Time { return parseTime(texts[name]) }
 	l.Application, l.Reason, l.Detail, l.Egress = texts[HeaderApplication], texts[HeaderReason], texts[HeaderDetail], texts[HeaderEgress]
 	l.Timestamp, l.LeftOut = moment(HeaderTimestamp), int(number(HeaderValueBytes))
-	l.identity = parseIdentity(texts[HeaderTopicID], texts[HeaderLeaderEpoch])
+	l.topicID = parseTopicID(texts)
 	l.lostHeaders = number(HeaderHeaderCount) > 0
 	l.Attempts, l.FirstError, l.LastError = int(number(HeaderAttempts)), texts[HeaderFirstError], texts[HeaderLastError]
 	l.FirstFailure, l.LastFailure = moment(HeaderFirstFailure), moment(HeaderLastFailure)
@@ -70,6 +70,9 @@ func Parse(r *kgo.Record) Letter {
 	}
 	if texts[HeaderOffset] != "" && l.Egress == "" {
 		l.Origin = &task.Origin{Topic: texts[HeaderTopic], Partition: int32(number(HeaderPartition)), Offset: number(HeaderOffset)}
+		if epoch, err := strconv.ParseInt(texts[HeaderLeaderEpoch], 10, 32); err == nil {
+			*l.Origin = l.Origin.In(int32(epoch))
+		}
 	}
 	return l
 }

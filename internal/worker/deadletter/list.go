@@ -15,6 +15,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -116,7 +117,7 @@ func (l *Letters) show(found *Letter) (control.DeadLetter, error) {
 	at := control.LetterPosition{Partition: r.Partition, Offset: r.Offset}
 	d := control.DeadLetter{
 		LetterPosition: at, Time: r.Timestamp, Reason: found.Reason, Detail: found.Detail, Key: string(r.Key), Egress: found.Egress, From: found.Sender,
-		Origin: (*control.Origin)(found.Origin), Headers: make([]control.Header, 0, len(found.Headers)),
+		Origin: (*control.Origin)(task.PlaceOf(found.Origin)), Headers: make([]control.Header, 0, len(found.Headers)),
 		Value: control.Value{Size: max(len(r.Value), found.LeftOut), Bytes: r.Value},
 	}
 	d.TableRow = d.Origin != nil && l.isTable(d.Origin.Topic)

@@ -3,7 +3,6 @@ package dispatch
 import (
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
@@ -14,32 +13,26 @@ import (
 // keys, where they fail, because they lack the headers that identify them. Once the module is
 // corrected, they get these headers with each call. The stored messages stay as they are.
 
-// commitPause is how long such records wait for the commit of their rows before the next look.
-const commitPause = 200 * time.Millisecond
-
-// adopt completes the records of a batch that were read by their keys. It reports false if it has
-// given them back.
-func (d *Dispatcher) adopt(c *Call, now time.Time) (goesOn bool, err error) {
+// adopt completes the records of a batch that were read by their keys. An error is one of the disk.
+func (d *Dispatcher) adopt(c *Call) error {
 	source := c.Origin(0).Topic
 	if source == "" || protocol.MetadataValue(argumentOf(c.Inputs[0]), protocol.SourceKey) != nil {
-		return true, nil
+		return nil
 	}
 	topic, id := d.Topic(source)
 	if topic == nil { // The function refuses them, and status shows that.
-		return true, nil
+		return nil
 	}
-	// Their leader epoch is lost. If a crash read them again, they would have one, and a database
-	// would take them for other records.
-	committed, err := c.KeepCommitted()
-	if !committed {
-		c.Failed(now.Add(commitPause))
-		return false, err
+	id, err := c.Task.FirstTopicID(source, id)
+	if err != nil {
+		return err
 	}
+	c.KeepOnePartition()
 	for i, invocation := range c.Inputs {
 		argument := argumentOf(invocation)
 		c.Inputs[i] = protocol.AppendInvocation(nil, nil, argument, missingHeaders(argument, c.Target.ID, c.Origin(i), topic, id)...)
 	}
-	return true, nil
+	return nil
 }
 
 func argumentOf(invocation []byte) []byte {
@@ -62,7 +55,7 @@ func missingHeaders(argument []byte, id string, o task.Origin, topic *module.Ing
 	add(protocol.OffsetKey, strconv.FormatInt(o.Offset, 10))
 	add(protocol.SourceKey, o.Topic)
 	add(protocol.TopicIDKey, protocol.TopicIDText(topicID))
-	add(protocol.LeaderEpochKey, strconv.Itoa(int(task.UnknownEpoch)))
+	add(protocol.LeaderEpochKey, strconv.Itoa(int(o.Epoch())))
 	switch {
 	case has(protocol.RecordKey), has(protocol.UnreadKey):
 	case has(protocol.OffsetKey), topic.ID.IsZero():

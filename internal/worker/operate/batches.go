@@ -17,7 +17,7 @@ func waitsAt(c *Control, fn protocol.TypeName) (records []control.Origin) {
 		}
 		first, err := c.task(failing.Partition).Messages(failing.Address, 1) // The next call reports an error of the disk.
 		if err == nil && len(first) > 0 && first[0].Origin != nil {
-			records = append(records, control.Origin(*first[0].Origin))
+			records = append(records, control.Origin(first[0].Origin.Place()))
 		}
 	}
 	return records

@@ -16,6 +16,7 @@ type Batch struct {
 	Feed      *Feed
 	Records   []Record
 	Envelopes []protocol.Envelope // of all records, in their order
+	Epochs    []task.EpochStart   // of the records
 	End       int64               // the source was read up to here
 	Bytes     int                 // of the records as decoded, or of their keys and values if those have more
 
@@ -32,7 +33,7 @@ var spareBatches = sync.Pool{New: func() any { return new(Batch) }}
 func (b *Batch) Release() {
 	clear(b.Records)
 	clear(b.Envelopes)
-	*b = Batch{Records: b.Records[:0], Envelopes: b.Envelopes[:0]}
+	*b = Batch{Records: b.Records[:0], Envelopes: b.Envelopes[:0], Epochs: b.Epochs[:0]}
 	spareBatches.Put(b)
 }
 

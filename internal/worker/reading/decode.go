@@ -10,6 +10,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/ingress"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
@@ -22,6 +23,9 @@ func (r *reader) decode(ctx context.Context, p kgo.FetchTopicPartition) *Batch {
 	f := r.feed(module.TopicPartition{Topic: r.cluster.SourceName(p.Topic), Partition: p.Partition})
 	if !r.enter(ctx, f, p.Records) {
 		return nil
+	}
+	if !f.IsMailbox() {
+		f.decoder.LogEndsAt(p.HighWatermark)
 	}
 	b := spareBatches.Get().(*Batch)
 	b.Feed, b.End, b.Readable, b.highWatermark = f, p.Records[len(p.Records)-1].Offset+1, p.LastStableOffset, p.HighWatermark
@@ -73,6 +77,7 @@ func (r *reader) decodeRecords(ctx context.Context, b *Batch, records []*kgo.Rec
 	decodeAll := func() {
 		for ; next < len(records); next++ {
 			if records[next].Attrs.IsControl() {
+				b.Feed.pass(records[next])
 				continue
 			}
 			if !r.take(ctx, b, records[next]) {
@@ -104,6 +109,13 @@ func (r *reader) decodeRecords(ctx context.Context, b *Batch, records []*kgo.Rec
 		return nil, false
 	}
 	return records[next+1:], false
+}
+
+// pass takes a control record.
+func (f *Feed) pass(record *kgo.Record) {
+	if !f.IsMailbox() {
+		f.decoder.Pass(record)
+	}
 }
 
 // take puts a record into a batch. It reports false if the batch ends before it.
@@ -168,6 +180,9 @@ func (r *reader) accept(b *Batch, record *kgo.Record, before int, err error) boo
 	if taken.Messages > 0 {
 		taken.Target = sharedPartition(b.Envelopes[before:], rs.Partitions)
 		taken.Row = f.IsMailbox() && mayBeRow(b.Envelopes[before], r.tables)
+	}
+	if n := len(b.Epochs); n == 0 || b.Epochs[n-1].Epoch != record.LeaderEpoch {
+		b.Epochs = append(b.Epochs, task.EpochStart{Offset: record.Offset, Epoch: record.LeaderEpoch})
 	}
 	b.Records = append(b.Records, taken)
 	b.Bytes += max(len(record.Key)+len(record.Value), decodedBytes(b.Envelopes[before:], taken.DeadLetter))

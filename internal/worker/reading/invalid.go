@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/ingress"
-	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/deadletter"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -36,5 +35,5 @@ func (r *reader) invalid(f *Feed, record *kgo.Record, err error) *kgo.Record {
 				record.Topic, record.Partition, record.Offset, why))
 		})
 	}
-	return rs.DeadLetters.OfRecord(record, why, deadletter.Identity(state.ToldID(f.Source.TopicID), record.LeaderEpoch)...)
+	return rs.DeadLetters.OfRecord(record, why, deadletter.Identity(f.topicID, record.LeaderEpoch)...)
 }

@@ -47,7 +47,7 @@ func (r *Recorder) Add(t *task.Task, c *task.Call, head recording.Head, answer [
 	s.request, _ = c.Request(s.request[:0], protocol.Generation3) // only the translation for 2.x can fail
 	s.origins = s.origins[:0]
 	for i := range c.Messages() {
-		s.origins = append(s.origins, recording.Origin(c.Origin(i)))
+		s.origins = append(s.origins, recording.Origin(c.Origin(i).Place()))
 	}
 	r.collect(t, recording.Entry{Head: head, Request: s.request, Answer: answer, Origins: s.origins})
 	if cap(s.request) > keptScratch {

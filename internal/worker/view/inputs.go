@@ -42,7 +42,8 @@ func (l *Addresses) Inputs(ctx context.Context, a protocol.Address, limit int) (
 	}
 	messages = make([]control.Input, 0, len(queue))
 	for i := range queue {
-		in := control.Input{Sequence: i, InCall: queue[i].InCall, Arrived: queue[i].Arrived, Origin: (*control.Origin)(queue[i].Origin), ETag: MessageTag(&queue[i])}
+		origin := (*control.Origin)(task.PlaceOf(queue[i].Origin))
+		in := control.Input{Sequence: i, InCall: queue[i].InCall, Arrived: queue[i].Arrived, Origin: origin, ETag: MessageTag(&queue[i])}
 		if err := addMessage(&in, queue[i].Invocation); err != nil {
 			return nil, fmt.Errorf("input %d of %s: %w", i, a, err)
 		}
