@@ -78,33 +78,44 @@ func gapAt(t *testing.T, d *Decoder, kind, offset int) int {
 	return gap
 }
 
-// Readers begin anywhere and are set back, while the log grows and is compacted. Any record that one
-// of them has read may be a dead letter.
-func TestAGapNeverCoversARecordThatCanBeReplayed(t *testing.T) {
-	for seed := range uint64(200) {
-		random := rand.New(rand.NewPCG(seed, 0))
-		var kinds []int
-		read := map[int]bool{}
-		for range 4 {
-			d, offset := batchDecoder(greeter), random.IntN(len(kinds)+1)
-			for range 100 {
-				for len(kinds) < offset+5 {
-					kinds = append(kinds, random.IntN(aborted+1))
-				}
-				if at := random.IntN(len(kinds)); random.IntN(3) == 0 {
-					kinds[at] = compacted
-				}
-				d.LogEndsAt(int64(len(kinds)))
-				for at := offset - gapAt(t, d, kinds[offset], offset); at < offset; at++ {
-					if read[at] || kinds[at] < skipped {
-						t.Fatalf("seed %d: the gap of offset %d covers offset %d", seed, offset, at)
-					}
-				}
-				read[offset] = read[offset] || kinds[offset] < skipped
-				if offset++; random.IntN(30) == 0 {
-					offset = max(offset-random.IntN(15), 0)
-				}
+// A changingLog grows and is compacted. Any record that was read from it may be a dead letter.
+type changingLog struct {
+	random *rand.Rand
+	kinds  []int
+	read   map[int]bool
+}
+
+// readSome is one reader, which begins anywhere, and is sometimes set back.
+func (l *changingLog) readSome(t *testing.T) {
+	t.Helper()
+	d, offset := batchDecoder(greeter), l.random.IntN(len(l.kinds)+1)
+	for range 100 {
+		for len(l.kinds) < offset+5 {
+			l.kinds = append(l.kinds, l.random.IntN(aborted+1))
+		}
+		if l.random.IntN(3) == 0 {
+			l.kinds[l.random.IntN(len(l.kinds))] = compacted
+		}
+		d.LogEndsAt(int64(len(l.kinds)))
+		for at := offset - gapAt(t, d, l.kinds[offset], offset); at < offset; at++ {
+			if l.read[at] || l.kinds[at] < skipped {
+				t.Fatalf("the gap of offset %d covers offset %d", offset, at)
 			}
+		}
+		l.read[offset] = l.read[offset] || l.kinds[offset] < skipped
+		offset++
+		if l.random.IntN(30) == 0 {
+			offset = max(offset-l.random.IntN(15), 0)
+		}
+	}
+}
+
+func TestAGapNeverCoversARecordThatCanBeReplayed(t *testing.T) {
+	l := changingLog{random: rand.New(rand.NewPCG(1, 0))}
+	for range 200 {
+		l.kinds, l.read = nil, map[int]bool{}
+		for range 4 {
+			l.readSome(t)
 		}
 	}
 }
