@@ -28,6 +28,7 @@ messages."""
 
 # Lengths as protobuf has them. Longer ones are rare.
 _LENGTHS = [bytes([n]) if n < 128 else bytes([n & 127 | 128, n >> 7]) for n in range(2048)]
+_KEYS, _VALUES = [b"\x0a" + each for each in _LENGTHS], [b"\x12" + each for each in _LENGTHS]
 
 
 def length(n: int) -> bytes:
@@ -71,6 +72,14 @@ class Nest:
         if n < 2048:
             self._heads[n] = head
         return head
+
+
+def key_and_value(key: bytes, value: bytes) -> bytes:
+    """The fields 1 and 2, with which a record and a message begin. It takes half the time of field for each."""
+    try:
+        return b"".join((_KEYS[len(key)], key, _VALUES[len(value)], value))
+    except IndexError:
+        return field(b"\x0a", key) + field(b"\x12", value)
 
 
 def text(key: bytes, value: str) -> bytes:
@@ -436,6 +445,11 @@ def read_headers(metadata: bytes) -> list[tuple[str, bytes | None]]:
 def answer(mutations: list[bytes], messages: list[bytes], delayed: list[bytes], outputs: list[bytes]) -> bytes:
     """A FromFunction with all that the function did, each encoded by one of the functions below."""
     return field(b"\xa2\x06", b"".join([*mutations, *messages, *delayed, *outputs]))
+
+
+def sent_message(target: bytes, content: bytes) -> bytes:
+    """The field of an answer that sends a TypedValue to an encoded address."""
+    return field(b"\x12", key_and_value(target, content))
 
 
 def delayed_message(target: bytes, content: bytes, milliseconds: int, token: str | None = None) -> bytes:
