@@ -20,11 +20,11 @@ const longestID = 120
 // MessageID is the same each time a function is called for a message, and for no other message. It is empty if the metadata tells
 // neither an id nor where the message's record lies.
 func MessageID(fn TypeName, metadata []KafkaHeader) string {
-	var topic, partition, offset string
+	var topic, partition, offset []byte
 	for i := range metadata {
-		switch value := string(metadata[i].Value); metadata[i].Key {
+		switch value := metadata[i].Value; metadata[i].Key {
 		case IDKey:
-			return value
+			return string(value)
 		case TopicKey:
 			topic = value
 		case PartitionKey:
@@ -33,10 +33,10 @@ func MessageID(fn TypeName, metadata []KafkaHeader) string {
 			offset = value
 		}
 	}
-	if topic == "" || partition == "" || offset == "" {
+	if len(topic) == 0 || len(partition) == 0 || len(offset) == 0 {
 		return ""
 	}
-	return fn.String() + "/" + topic + "/" + partition + "/" + offset
+	return fn.String() + "/" + string(topic) + "/" + string(partition) + "/" + string(offset)
 }
 
 // NextMessageID is the id of a message that comes of another one, as number n of those.

@@ -57,6 +57,11 @@ func Metadata(b []byte) ([]KafkaHeader, error) {
 	}
 	var entries []KafkaHeader
 	reserve(&entries, n[metadataField])
+	return AppendMetadataOf(entries, b)
+}
+
+// AppendMetadataOf is Metadata for a caller who has room for the entries, such as on its stack.
+func AppendMetadataOf(entries []KafkaHeader, b []byte) (_ []KafkaHeader, err error) {
 	for len(b) > 0 {
 		var f protofield.Field
 		if f, b, err = protofield.Next(b); err != nil {
@@ -65,9 +70,11 @@ func Metadata(b []byte) ([]KafkaHeader, error) {
 		if !f.IsBytes(metadataField) {
 			continue
 		}
-		if err := appendParsed(&entries, "entry", f.Value, parseKafkaHeader); err != nil {
-			return nil, fmt.Errorf("parse the metadata of a typed value: %w", err)
+		var entry KafkaHeader
+		if err := parseKafkaHeader(f.Value, &entry); err != nil {
+			return nil, fmt.Errorf("parse the metadata of a typed value: entry %d: %w", len(entries), err)
 		}
+		entries = append(entries, entry)
 	}
 	return entries, nil
 }

@@ -14,8 +14,8 @@ import (
 // An SDK that knows which message a function was handling gives better ones, and they stay.
 type identity struct {
 	call  *Call
+	first int // the call's first message with an id
 	id    string
-	at    time.Time // zero: the first message has none
 	sent  int
 	came  map[string]bool // ids of the call's messages, once they are asked for
 	given map[string]bool // ids that the function has sent, once they are asked for
@@ -39,10 +39,9 @@ func (c *Calls) identity(a *Call) *identity {
 	if !c.identified.Load() || len(a.Answer.Messages)+len(a.Answer.Delayed) == 0 {
 		return nil
 	}
-	for _, invocation := range a.Invocations() {
-		metadata := metadataOf(invocation)
-		if id := protocol.MessageID(a.Target.Type, metadata); id != "" {
-			return &identity{call: a, id: id, at: timeOf(invocation)}
+	for n, invocation := range a.Invocations() {
+		if id := a.idOf(invocation); id != "" {
+			return &identity{call: a, first: n, id: id}
 		}
 	}
 	return nil
@@ -54,7 +53,7 @@ func (i *identity) message(argument []byte, delay time.Duration) ([]byte, []prot
 	if i == nil {
 		return argument, nil
 	}
-	own, err := protocol.Metadata(argument)
+	own, err := protocol.AppendMetadataOf(make([]protocol.KafkaHeader, 0, usualHeaders), argument)
 	if err != nil {
 		return argument, nil
 	}
@@ -62,14 +61,15 @@ func (i *identity) message(argument []byte, delay time.Duration) ([]byte, []prot
 		if own[j].Key != protocol.IDKey {
 			continue
 		}
-		if !i.hasCome(string(own[j].Value)) {
+		if !i.hasCome(own[j].Value) {
 			return argument, nil
 		}
 		argument = protocol.WithoutMetadata(argument, protocol.IDKey)
 		break
 	}
-	added := protocol.Identified(i.next(), i.at.Add(delay))
-	if _, stated := protocol.StatedTime(argument); stated || i.at.IsZero() {
+	at := timeOf(i.call.Invocations()[i.first])
+	added := protocol.Identified(i.next(), at.Add(delay))
+	if _, stated := protocol.StatedTime(argument); stated || at.IsZero() {
 		added = added[:1]
 	}
 	return argument, added
@@ -106,26 +106,28 @@ func (i *identity) note(argument []byte) {
 }
 
 // hasCome reports whether an id is that of a message of the call.
-func (i *identity) hasCome(id string) bool {
+func (i *identity) hasCome(id []byte) bool {
+	invocations := i.call.Invocations()
+	if len(invocations) == 1 { // Most calls of a chain have one message, and are spared the map.
+		return string(id) == i.id
+	}
 	if i.came == nil {
-		i.came = map[string]bool{}
-		for _, invocation := range i.call.Invocations() {
-			i.came[protocol.MessageID(i.call.Target.Type, metadataOf(invocation))] = true
+		i.came = make(map[string]bool, len(invocations))
+		for _, invocation := range invocations {
+			i.came[i.call.idOf(invocation)] = true
 		}
 	}
-	return i.came[id]
+	return i.came[string(id)]
 }
 
-func metadataOf(invocation []byte) []protocol.KafkaHeader {
-	_, argument, err := protocol.ParseInvocation(invocation)
-	if err != nil {
-		return nil
-	}
-	metadata, err := protocol.Metadata(argument)
-	if err != nil {
-		return nil
-	}
-	return metadata
+// usualHeaders is how many headers of a message are read without an allocation.
+const usualHeaders = 8
+
+// idOf returns the id of one of the call's messages. It is empty if the message has none that can be read.
+func (c *Call) idOf(invocation []byte) string {
+	_, argument, _ := protocol.ParseInvocation(invocation)
+	metadata, _ := protocol.AppendMetadataOf(make([]protocol.KafkaHeader, 0, usualHeaders), argument)
+	return protocol.MessageID(c.Target.Type, metadata)
 }
 
 // timeOf is protocol.StatedTime for an Invocation. Zero: it has none.

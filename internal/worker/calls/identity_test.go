@@ -104,6 +104,12 @@ func TestABatchWithAMessageWithoutAnIDSendsNoIDTwice(t *testing.T) {
 	}
 }
 
+func metadataOf(invocation []byte) []protocol.KafkaHeader {
+	_, argument, _ := protocol.ParseInvocation(invocation)
+	metadata, _ := protocol.Metadata(argument)
+	return metadata
+}
+
 func withMetadata(metadata []protocol.KafkaHeader) []byte {
 	_, argument, err := protocol.ParseInvocation(protocol.AppendIngressInvocation(nil, "test/v", []byte("v"), metadata...))
 	if err != nil {
