@@ -22,6 +22,7 @@ const pageScenarios = "start:worker+statefun+streams+restate," +
 	"drain-json:worker,drain-avro:worker,id-key:worker,id-field,id-field-time," +
 	"sdks-python,python-hot,python-many,python-map-few-filled,python-map-hot-filled,python-prefetch-hot-filled," +
 	"python-map-many-filled,python-prefetch-many-filled,python-window," +
+	"python-shape-time,python-shape-hot-time,python-shape-window-time,python-shape-chain,python-batches," +
 	"waiting-go-200ms:worker,waiting-python-200ms,scaling-1:worker,scaling-4:worker,storm:worker,saga-all,steps-all,map-all," +
 	"ten-calm:worker,ten-slow:worker,ten-hanging:worker,ten-throttled:worker,ten-refusing:worker,ten-failing:worker,ten-verbose:worker," +
 	"reads-200:worker,reads-2000:worker,web-200:worker,latency-200:floor+worker+statefun+streams+restate," +
