@@ -31,11 +31,11 @@ func TestThePartsOfTheManualStayWithinTheirBudgets(t *testing.T) {
 		name, patterns string
 		budget         int
 	}{
-		{"the tables of commands, keys and problems", "docs/*/commands.md docs/*/module.md docs/*/metrics.md docs/*/doctor.md docs/*/problems.md", 27_300},
+		{"the tables of commands, keys and problems", "docs/*/commands.md docs/*/module.md docs/*/metrics.md docs/*/doctor.md docs/*/problems.md", 27_250},
 		{"the other pages of the reference", "docs/reference/*.md", 52_600},
-		{"the contract for SDKs", "docs/internals/sdk.md docs/internals/many-calls.md", 6_650},
+		{"the contract for SDKs", "docs/internals/sdk.md docs/internals/many-calls.md", 6_600},
 		{"the notes on older releases", "docs/releases/*.md", 2_650},
-		{"the details behind the reference", detailPages, 13_000},
+		{"the details behind the reference", detailPages, 12_750},
 		{"the pages for contributors", "CONTRIBUTING.md docs/internals/*.md", 11_700},
 		{"the guides", "docs/*.md", 44_900},
 		{"the entries of the changelog", "CHANGELOG.md", 6_650},
