@@ -165,7 +165,11 @@ func (w *runningWorker) losePartitions(why string) {
 		w.closePartition(p)
 	}
 	w.loseDrainedRequests()
-	w.owned.handOver() // nothing is left to commit for them
+	// A running transaction can still commit, because the worker may have stayed a member. Behind the
+	// barrier of the next owner it would double its effects, so finishRevokes hands over at its end.
+	if w.committing == nil {
+		w.owned.handOver()
+	}
 	w.replaceReaders()
 	w.standbys.follow()
 	w.updateReadiness()

@@ -159,6 +159,47 @@ func TestTheCommitInsideARevokeIsOfTheGenerationThatHoldsNow(t *testing.T) {
 	})
 }
 
+// The last commit of a hand-over is slow to write, and w1 gives up all partitions meanwhile, as it does
+// when a log is cut. It stays a member, so the group would accept that commit behind the barrier of w2.
+func TestALossHandsNothingOverWhileATransactionRuns(t *testing.T) {
+	t.Parallel()
+	bothProtocols(t, func(t *testing.T, version string) {
+		w1 := newLab(t, setting{version: version}, echo)
+		w2 := w1.beside("w2")
+		zero, one := idIn(0, 2, 0), idIn(1, 2, 0)
+		w1.up()
+		w1.settled()
+		blocked, release := w1.blockEndTxn(nil)
+		w1.put("in", 0, zero, "r0")
+		<-blocked
+		w1.put("in", 0, zero, "r1")
+		w1.put("in", 1, one, "r1")
+		w1.until("both are applied", func() (applied bool) {
+			w1.loop(func(w *runningWorker) { applied = len(w.next.records) == 2 })
+			return applied
+		})
+		slow := w1.cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.NotEnoughReplicas, Count: -1, When: func(r kmsg.Request) bool {
+			id := r.(*kmsg.ProduceRequest).TransactionID
+			return id != nil && strings.Contains(*id, "-w1-")
+		}})
+		w2.start()
+		w1.says("partitions revoked")
+		release()
+		w1.until("the last commit writes", func() bool { return slow.Hits() > 0 })
+		w1.loop((*runningWorker).takeOverAgain)
+		time.Sleep(3 * time.Second)
+		if w2.owns(0) || w2.owns(1) {
+			t.Error("w2 has taken over while w1 can still commit")
+		}
+		slow.Remove()
+		w1.until("each has a partition", func() bool { return w1.owns(0) && w2.owns(1) || w1.owns(1) && w2.owns(0) })
+		w1.put("in", 0, zero, "r2")
+		w1.put("in", 1, one, "r2")
+		w1.expect(zero, "1:r0", "2:r1", "3:r2")
+		w1.expect(one, "1:r1", "2:r2")
+	})
+}
+
 // S on the first worker has sent m1 to X through the mailbox, and X's worker is behind in reading it. S's partition
 // moves to X's worker: X's has not moved, the worker has written nothing to its mailbox, and its path there is local.
 // Nevertheless m2 must not be delivered at once.
