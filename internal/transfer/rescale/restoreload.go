@@ -33,13 +33,14 @@ func (r *restoration) load(ctx context.Context, file *backup.Reader) error {
 	r.Meter.Phase("read the backup", 0)
 	defer r.Meter.Say()
 	b := batch{store: store}
+	var ingresses []backup.Item
 	for {
 		item, err := file.Next()
 		switch {
 		case errors.Is(err, io.EOF):
 			r.report.Continued, r.report.Begun, r.report.Requests = slices.Sorted(maps.Keys(r.continued)), r.consumed.positions, r.requests()
 			r.report.Finished = r.consumed.finished()
-			return b.end()
+			return r.addIngresses(&b, ingresses)
 		case err != nil:
 			return err
 		case ctx.Err() != nil:
@@ -53,6 +54,10 @@ func (r *restoration) load(ctx context.Context, file *backup.Reader) error {
 		if err := state.CheckVersion(item.Row); err != nil {
 			return fmt.Errorf("read the backup: %w", err)
 		}
+		if item.Row.Key[0] == state.KindIngress {
+			ingresses = append(ingresses, item)
+			continue
+		}
 		holds, err := r.holds(item.Row)
 		if err != nil {
 			return fmt.Errorf("read the backup: %w", err)
@@ -64,6 +69,30 @@ func (r *restoration) load(ctx context.Context, file *backup.Reader) error {
 			return err
 		}
 	}
+}
+
+// addIngresses ends the load with the ingress rows of the topics that are still the same.
+//
+// They wait for the positions, because an ingress row keeps the id that its topic had at first, which
+// may be none. Only the positions then show that the topic has been recreated.
+func (r *restoration) addIngresses(b *batch, ingresses []backup.Item) error {
+	for _, item := range ingresses {
+		topic, err := state.ParseIngressKey(item.Row.Key)
+		if err != nil {
+			return fmt.Errorf("read the backup: %w", err)
+		}
+		ingress, err := state.ParseIngress(item.Row.Value)
+		if err != nil {
+			return fmt.Errorf("read the backup: ingress topic %s: %w", topic, err)
+		}
+		if _, replaced := r.consumed.positions[topic]; replaced || !r.sameTopic(topic, ingress.TopicID) {
+			continue
+		}
+		if err := b.add(item.Partition, item.Row); err != nil {
+			return err
+		}
+	}
+	return b.end()
 }
 
 // batch collects rows of one partition.
@@ -113,16 +142,6 @@ func (r *restoration) holds(row state.Row) (bool, error) {
 		if !ownerRow {
 			r.consumed.add(name, partition, done)
 		}
-	case state.KindIngress:
-		topic, err := state.ParseIngressKey(row.Key)
-		if err != nil {
-			return false, err
-		}
-		ingress, err := state.ParseIngress(row.Value)
-		if err != nil {
-			return false, fmt.Errorf("ingress topic %s: %w", topic, err)
-		}
-		return r.sameTopic(topic, ingress.TopicID), nil
 	case state.KindOutbox:
 		target, _, err := state.ParseOutboxKey(row.Key)
 		if task.KindOf(row) == task.RowHTTPRequest {
