@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,10 +27,11 @@ type shape struct {
 	lines       int    // in each order
 	rekeyed     bool   // the key of a record is the order, and not the customer
 	inGo        string // the function of own/shapes.go, if the shape runs in Go too
+	noRival     bool   // Quix Streams has no such program
 }
 
 func shapes() []shape {
-	const usual, hot = 6, 300
+	const usual, joined, hot = 6, 30, 300
 	return []shape{
 		{name: "plain", title: "a sum", perID: usual, inGo: "bench/customer"},
 		{name: "time", title: "a sum in the order of time", perID: usual, inGo: "bench/customer"},
@@ -43,9 +45,18 @@ func shapes() []shape {
 		{name: "pydantic", title: "a sum of Pydantic models", perID: usual},
 		{name: "field", title: "a sum with the id from a field", perID: usual, rekeyed: true},
 		{name: "chain", title: "a sum behind another function", perID: usual, rekeyed: true, inGo: "bench/route"},
-		{name: "deadline", title: "a timer for each record", perID: 1, inGo: "bench/deadline"},
-		{name: "deadline-time", title: "a timer for each record, in the order of time", perID: 1, inGo: "bench/deadline"},
+		{name: "deadline", title: "a timer for each record", perID: 1, inGo: "bench/deadline", noRival: true},
+		{name: "deadline-time", title: "a timer for each record, in the order of time", perID: 1, inGo: "bench/deadline", noRival: true},
+		{name: "debounce-time", title: "a timer that each record moves, in the order of time", perID: hot, noRival: true},
+		{name: "duplicates-time", title: "a lookup in an expiring map, in the order of time", perID: usual, noRival: true},
+		{name: "join-time", title: "a range of an expiring map, in the order of time", perID: joined, noRival: true},
+		{name: "cycle-time", title: "a sum behind a request and its reply, in the order of time", perID: usual, noRival: true},
 	}
+}
+
+// lacksRival reports whether a scenario is a shape that Quix Streams does not run.
+func lacksRival(scenario string) bool {
+	return slices.ContainsFunc(shapes(), func(sh shape) bool { return sh.noRival && scenario == pythonShape+sh.name })
 }
 
 // shapeScenarios ask whether other programs are as fast as a plain sum.

@@ -129,7 +129,7 @@ func (s system) runs(q scenario) bool {
 	case strings.HasPrefix(q.Name, stepsPrefix):
 		return s.Name == "worker" || s.Name == "restate" || s.Name == dbos
 	case q.Name == besideBacklog || q.Name == pythonBesideBacklog,
-		strings.HasPrefix(q.Name, goShape), strings.HasPrefix(q.Name, pythonShape+"deadline"):
+		strings.HasPrefix(q.Name, goShape), lacksRival(q.Name):
 		return s.Name == "worker" || s.Name == earlier
 	case q.Name == pythonWindow, q.Name == batchSink, q.Name == batchMap: // Earlier SDKs may lack windows and batches.
 		return s.Name == "worker" || s.Name == quix
