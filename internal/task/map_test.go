@@ -35,6 +35,7 @@ type mapWorld struct {
 	now    time.Time
 	gate   twoLanes
 
+	mapType                      string
 	plain, cutPlain, storedPlain plainMaps
 	calls                        map[string]*Call
 	cut                          *Cut
@@ -44,6 +45,7 @@ type mapWorld struct {
 
 func newMapWorld(t *testing.T, seed uint64) *mapWorld {
 	w := &mapWorld{countingDisk: newCountingDisk(), t: t, random: rand.New(rand.NewPCG(seed, 0)), now: time.Unix(1000, 0), storedPlain: plainMaps{}}
+	w.mapType = textMap
 	w.crash()
 	return w
 }
@@ -58,8 +60,8 @@ func (w *mapWorld) check(err error) {
 func (w *mapWorld) crash() {
 	w.task = New(Config{Store: w.countingDisk, Registry: states.NewRegistry(), Ready: func(*Queue) {}, Held: func(int64) {}})
 	w.task.limits.states.SweptEntries = 2
-	w.task.Registry.Declare(address("f/a").Type, []protocol.StateSpec{{Name: "m", Type: textMap}})
-	w.task.Registry.Declare(address("g/a").Type, []protocol.StateSpec{{Name: "m", Type: textMap, Mode: protocol.ExpireAfterWrite, ExpireAfter: entryLife}})
+	w.task.Registry.Declare(address("f/a").Type, []protocol.StateSpec{{Name: "m", Type: w.mapType}})
+	w.task.Registry.Declare(address("g/a").Type, []protocol.StateSpec{{Name: "m", Type: w.mapType, Mode: protocol.ExpireAfterWrite, ExpireAfter: entryLife}})
 	w.check(w.task.Restore(w.end))
 	w.plain, w.calls, w.cut, w.search = maps.Clone(w.storedPlain), map[string]*Call{}, nil, nil
 }
@@ -124,7 +126,7 @@ func (w *mapWorld) view(to string, read mapstate.Read) mapstate.View {
 
 func (w *mapWorld) change(to string, changes mapstate.Changes, forget bool) {
 	c := w.call(to)
-	e := Effects{Mutations: []protocol.Mutation{{Name: "m", Type: mapstate.ChangesTypeOf(textMap)}}, Changes: map[int]*mapstate.Changes{0: &changes}}
+	e := Effects{Mutations: []protocol.Mutation{{Name: "m", Type: mapstate.ChangesTypeOf(w.mapType)}}, Changes: map[int]*mapstate.Changes{0: &changes}}
 	if forget {
 		e.Delayed = []timers.Delayed{{Cancel: true, Forget: true}}
 	}

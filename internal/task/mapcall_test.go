@@ -3,8 +3,10 @@ package task
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/windowtimer"
 )
 
 // The tests of both kits count the same 12 rounds for 3,000 entries.
@@ -29,6 +31,36 @@ func TestARangeThatContinuesAnotherIsReadAhead(t *testing.T) {
 		}
 		if fmt.Sprint(sent) != "[1 2 5 11 23 47 95 191 383 767 1535 3000]" || !c.HasSurplus() {
 			t.Errorf("in reverse: %v: the requests have %v entries, with a surplus: %v", reverse, sent, c.HasSurplus())
+		}
+	}
+}
+
+func TestABatchLearnsWhereAMapOfWindowsEnds(t *testing.T) {
+	const to = "g/a"
+	stored, later := modelKeys[:len(modelKeys)-1], modelKeys[len(modelKeys)-1]
+	for seed := range uint64(20) {
+		w := newMapWorld(t, seed)
+		w.mapType = mapstate.Type("text", windowtimer.EntryType)
+		w.crash()
+		for n := w.random.IntN; w.now.Unix() < 1400; w.now = w.now.Add(time.Duration(n(5)) * time.Second) {
+			for range n(4) {
+				w.stepTransaction()
+				w.stepSweep()
+			}
+			w.task.Deliver(newMessage(address(to), nil, "m"), w.now.UnixMilli())
+			c := w.call(to)
+			w.check(c.Complete(w.Get, w.now))
+			v := must(mapstate.ParseView(c.AppendStates(nil)[0].Value))
+			if _, known := v.Lookup(later); !known {
+				t.Fatalf("seed %d: the batch would have to ask for a new window: %+v", seed, v)
+			}
+			for _, key := range stored {
+				if _, known := v.Lookup(key); known && w.plainValue(to, key) != nil {
+					t.Fatalf("seed %d: the view %+v hides the entry %q", seed, v, key)
+				}
+			}
+			entry := mapstate.Entry{Key: stored[n(len(stored))], Value: [][]byte{nil, []byte("{}")}[n(2)]}
+			w.change(to, mapstate.Changes{Clear: n(30) == 0, Entries: []mapstate.Entry{entry}}, false)
 		}
 	}
 }

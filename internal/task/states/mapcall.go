@@ -7,6 +7,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/windowtimer"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task/eventtime"
 )
@@ -75,9 +76,18 @@ func (b *Batch) completeMap(k *known, now time.Time) error {
 		if err != nil {
 			return wanted, err
 		}
-		return b.withGuesses(k.asMap, wanted), nil
+		return b.withGuesses(k.asMap, b.withTail(k.asMap, wanted)), nil
 	})
 	return err
+}
+
+// withTail tells a batch where a map of windows ends. A new window is usually later than all stored
+// ones, and to ask for it the function would have to get all messages of the batch a second time.
+func (b *Batch) withTail(m *calledMap, wanted mapstate.View) mapstate.View {
+	if _, entryType := mapstate.SplitType(m.typename); len(b.Inputs) < 2 || entryType != windowtimer.EntryType {
+		return wanted
+	}
+	return mapstate.Join(wanted, mapstate.View{Covered: []mapstate.Span{m.source.tail()}})
 }
 
 // errExpiresWithin says that an entry exists for the first message of a batch, and has expired for a

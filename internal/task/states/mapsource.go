@@ -112,6 +112,20 @@ func (s *mapSource) Scan(span mapstate.Span, reverse bool, visit func(mapstate.E
 	return damage
 }
 
+// tail returns the span behind the last row. An expired or deleted row counts too, so that one step
+// finds it. The span is empty after an error, which must fail only a call that reads entries.
+func (s *mapSource) tail() mapstate.Span {
+	tail := mapstate.All
+	m := merge{mapSource: s, rest: mapstate.All, reverse: true, visit: func(key string, _ []byte) error {
+		tail.Start = mapstate.After(key)
+		return rows.ErrEnough
+	}}
+	if err := m.run(); err != nil && !errors.Is(err, rows.ErrEnough) {
+		return mapstate.Span{}
+	}
+	return tail
+}
+
 // A merge visits the newest row of each key of a span in order, deletions too.
 type merge struct {
 	*mapSource
