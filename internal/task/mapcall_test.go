@@ -2,6 +2,7 @@ package task
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -54,10 +55,8 @@ func TestABatchLearnsWhereAMapOfWindowsEnds(t *testing.T) {
 			if _, known := v.Lookup(later); !known {
 				t.Fatalf("seed %d: the batch would have to ask for a new window: %+v", seed, v)
 			}
-			for _, key := range stored {
-				if _, known := v.Lookup(key); known && w.plainValue(to, key) != nil {
-					t.Fatalf("seed %d: the view %+v hides the entry %q", seed, v, key)
-				}
+			if slices.ContainsFunc(stored, func(key string) bool { _, known := v.Lookup(key); return known && w.plainValue(to, key) != nil }) {
+				t.Fatalf("seed %d: the view %+v hides an entry of %v", seed, v, w.plain)
 			}
 			entry := mapstate.Entry{Key: stored[n(len(stored))], Value: [][]byte{nil, []byte("{}")}[n(2)]}
 			w.change(to, mapstate.Changes{Clear: n(30) == 0, Entries: []mapstate.Entry{entry}}, false)
