@@ -33,14 +33,13 @@ func (r *restoration) load(ctx context.Context, file *backup.Reader) error {
 	r.Meter.Phase("read the backup", 0)
 	defer r.Meter.Say()
 	b := batch{store: store}
-	var ingresses []backup.Item
+	var positions []position
 	for {
 		item, err := file.Next()
 		switch {
 		case errors.Is(err, io.EOF):
-			r.report.Continued, r.report.Begun, r.report.Requests = slices.Sorted(maps.Keys(r.continued)), r.consumed.positions, r.requests()
-			r.report.Finished = r.consumed.finished()
-			return r.addIngresses(&b, ingresses)
+			r.report.Requests = r.requests()
+			return r.addPositions(&b, positions)
 		case err != nil:
 			return err
 		case ctx.Err() != nil:
@@ -54,16 +53,16 @@ func (r *restoration) load(ctx context.Context, file *backup.Reader) error {
 		if err := state.CheckVersion(item.Row); err != nil {
 			return fmt.Errorf("read the backup: %w", err)
 		}
-		if item.Row.Key[0] == state.KindIngress {
-			ingresses = append(ingresses, item)
+		if kind := item.Row.Key[0]; kind == state.KindProgress || kind == state.KindIngress {
+			p, err := positionOf(item)
+			if err != nil {
+				return fmt.Errorf("read the backup: %w", err)
+			}
+			positions = append(positions, p)
 			continue
 		}
-		holds, err := r.holds(item.Row)
-		if err != nil {
+		if err := r.countRequest(item.Row); err != nil {
 			return fmt.Errorf("read the backup: %w", err)
-		}
-		if !holds {
-			continue
 		}
 		if err := b.add(item.Partition, item.Row); err != nil {
 			return err
@@ -71,27 +70,73 @@ func (r *restoration) load(ctx context.Context, file *backup.Reader) error {
 	}
 }
 
-// addIngresses ends the load with the ingress rows of the topics that are still the same.
-//
-// They wait for the positions, because an ingress row keeps the id that its topic had at first, which
-// may be none. Only the positions then show that the topic has been recreated.
-func (r *restoration) addIngresses(b *batch, ingresses []backup.Item) error {
-	for _, item := range ingresses {
-		topic, err := state.ParseIngressKey(item.Row.Key)
-		if err != nil {
-			return fmt.Errorf("read the backup: %w", err)
+// A position is a row that means something only for the topic that the backup was made with: how
+// far one of its partitions is read, whose positions those are, or since when it is read.
+type position struct {
+	backup.Item
+	topic     string
+	topicID   [16]byte
+	partition int32           // of the topic
+	done      *state.Progress // nil: the row does not say how far a partition is read
+}
+
+func positionOf(item backup.Item) (p position, err error) {
+	p.Item = item
+	if item.Row.Key[0] == state.KindIngress {
+		if p.topic, err = state.ParseIngressKey(item.Row.Key); err != nil {
+			return p, err
 		}
 		ingress, err := state.ParseIngress(item.Row.Value)
 		if err != nil {
-			return fmt.Errorf("read the backup: ingress topic %s: %w", topic, err)
+			return p, fmt.Errorf("ingress topic %s: %w", p.topic, err)
 		}
-		if _, replaced := r.consumed.positions[topic]; replaced || !r.sameTopic(topic, ingress.TopicID) {
+		p.topicID = ingress.TopicID
+		return p, nil
+	}
+	if p.topic, p.partition, err = state.ParseProgressKey(item.Row.Key); err != nil {
+		return p, err
+	}
+	done, err := state.ParseProgress(item.Row.Value)
+	if err != nil {
+		return p, fmt.Errorf("position in topic %s: %w", p.topic, err)
+	}
+	name, ownerRow := strings.CutPrefix(p.topic, ":")
+	if !ownerRow {
+		p.done = &done
+	}
+	p.topic, p.topicID = name, done.TopicID
+	return p, nil
+}
+
+// addPositions ends the load with the positions of the topics that are still the same.
+//
+// A row from before the cluster had topic ids would seem to fit a recreated topic too. So it is
+// judged by the id that later rows of its topic have.
+func (r *restoration) addPositions(b *batch, positions []position) error {
+	told := map[string][16]byte{}
+	for _, p := range positions {
+		if state.HasTopicID(p.topicID) {
+			told[p.topic] = p.topicID
+		}
+	}
+	for _, p := range positions {
+		if !state.HasTopicID(p.topicID) {
+			p.topicID = told[p.topic]
+		}
+		if !r.sameTopic(p.topic, p.topicID) {
+			if p.done != nil {
+				r.consumed.add(p.topic, p.partition, *p.done)
+			}
 			continue
 		}
-		if err := b.add(item.Partition, item.Row); err != nil {
+		if p.Row.Key[0] == state.KindProgress {
+			r.continued[p.topic] = true
+		}
+		if err := b.add(p.Partition, p.Row); err != nil {
 			return err
 		}
 	}
+	r.report.Continued, r.report.Begun, r.report.Finished = slices.Sorted(maps.Keys(r.continued)), r.consumed.positions, r.consumed.finished()
 	return b.end()
 }
 
@@ -122,36 +167,16 @@ func (b *batch) end() error {
 	return err
 }
 
-// holds tells whether a row means something on this cluster. The positions of a topic do if the topic is the same one.
-func (r *restoration) holds(row state.Row) (bool, error) {
-	switch row.Key[0] {
-	case state.KindProgress:
-		topic, partition, err := state.ParseProgressKey(row.Key)
-		if err != nil {
-			return false, err
-		}
-		done, err := state.ParseProgress(row.Value)
-		if err != nil {
-			return false, fmt.Errorf("position in topic %s: %w", topic, err)
-		}
-		name, ownerRow := strings.CutPrefix(topic, ":") // it says whose the positions are
-		if r.sameTopic(name, done.TopicID) {
-			r.continued[name] = true
-			return true, nil
-		}
-		if !ownerRow {
-			r.consumed.add(name, partition, done)
-		}
-	case state.KindOutbox:
-		target, _, err := state.ParseOutboxKey(row.Key)
-		if task.KindOf(row) == task.RowHTTPRequest {
-			r.undelivered[target]++
-		}
-		return true, err
-	default:
-		return true, nil
+// countRequest counts a row, if it is an HTTP request.
+func (r *restoration) countRequest(row state.Row) error {
+	if row.Key[0] != state.KindOutbox {
+		return nil
 	}
-	return false, nil
+	target, _, err := state.ParseOutboxKey(row.Key)
+	if task.KindOf(row) == task.RowHTTPRequest {
+		r.undelivered[target]++
+	}
+	return err
 }
 
 // requests are what workers make soon, unless somebody pauses the egresses first: those of the backup, and others when functions process again

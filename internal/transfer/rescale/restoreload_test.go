@@ -14,9 +14,9 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// A database knows a topic by the id in its ingress row. If a recreated topic got that row, its
-// records would count as written.
-func TestATopicThatWasFirstReadWithoutAnIDLosesItsIngressRowWhenItIsRecreated(t *testing.T) {
+// If a recreated topic got the rows that have no id, its first records would be skipped, and a
+// database would take its other records for ones that it has written.
+func TestRowsFromBeforeTopicIDsDoNotFitARecreatedTopic(t *testing.T) {
 	settings, err := kafka.NewSettings([]string{"unused.invalid:9092"}, nil) // The load asks no broker.
 	if err != nil {
 		t.Fatal(err)
@@ -31,6 +31,7 @@ func TestATopicThatWasFirstReadWithoutAnIDLosesItsIngressRowWhenItIsRecreated(t 
 		if err := errors.Join(
 			w.Row(0, state.Row{Key: state.IngressKey("in"), Value: state.AppendIngress(nil, state.Ingress{})}),
 			w.Row(0, state.Row{Key: state.ProgressKey("in", 0), Value: state.AppendProgress(nil, state.Progress{TopicID: gained, Position: 7})}),
+			w.Row(0, state.Row{Key: state.ProgressKey("in", 1), Value: state.AppendProgress(nil, state.Progress{Position: 100})}),
 			w.End(),
 		); err != nil {
 			t.Fatal(err)
@@ -52,9 +53,13 @@ func TestATopicThatWasFirstReadWithoutAnIDLosesItsIngressRowWhenItIsRecreated(t 
 		if err := r.load(t.Context(), reader); err != nil {
 			t.Fatal(err)
 		}
-		row, err := r.source.store.Get(0, state.IngressKey("in"))
-		if err != nil || (row != nil) != kept {
-			t.Errorf("with the topic id %x the ingress row is %x (%v), want it kept: %t", now, row, err, kept)
+		for _, key := range [][]byte{state.IngressKey("in"), state.ProgressKey("in", 0), state.ProgressKey("in", 1)} {
+			if row, err := r.source.store.Get(0, key); err != nil || (row != nil) != kept {
+				t.Errorf("with the topic id %x the row %q is %x (%v), want it kept: %t", now, key, row, err, kept)
+			}
+		}
+		if (len(r.report.Continued) > 0) != kept || (len(r.report.Begun) > 0) == kept {
+			t.Errorf("with the topic id %x the report continues %v and begins %v", now, r.report.Continued, r.report.Begun)
 		}
 	}
 }
