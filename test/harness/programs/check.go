@@ -147,9 +147,10 @@ func (p *Program) CheckArrival(got Results, outageFrom int) error {
 		timerAt, recordAt, keptUntil := -1, [2]int{}, -1
 		for _, result := range got[key] {
 			number, found := parse(result)
-			a, isRecord := p.Acts[number], slices.Contains(p.Records, number) && !came[number] // a further page is no record
+			a, isFirst := p.Acts[number], !came[number] // a further page is neither a record nor a timer
+			isRecord, isDated := isFirst && slices.Contains(p.Records, number), isFirst && dated[number]
 			came[number] = true
-			if !isRecord && !dated[number] && a.Slot >= outageFrom || a.Slot > keptUntil {
+			if !isRecord && !isDated && a.Slot >= outageFrom || a.Slot > keptUntil {
 				keptUntil = -1 // this call may have deleted the state
 			}
 			switch {

@@ -30,3 +30,15 @@ func TestTheChecksPassLiveResultsAndFindEachFault(t *testing.T) {
 		}
 	}
 }
+
+// Act 1 is a timer from before the outage that takes pages, within the lifetime of what act 2 has written.
+func TestTheDefaultOrderKeepsAStateForATimerButNotForItsFurtherPages(t *testing.T) {
+	at := Address{ID: "a"}
+	p := &Program{Records: []int{2}, Acts: []Act{{}, {At: at, Slot: 2, Page: true}, {At: at, Write: true, Timer: 1, Delay: 2}}}
+	if err := p.CheckArrival(Results{at.String(): {"2:", "1:2:3,4", "1::5"}}, 1); err != nil {
+		t.Error(err)
+	}
+	if p.CheckArrival(Results{at.String(): {"2:", "1::3,4", "1::5"}}, 1) == nil {
+		t.Error("a timer that finds its state expired passes")
+	}
+}
