@@ -2,10 +2,14 @@ package states
 
 import (
 	"fmt"
+	"sort"
 	"testing"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/windowtimer"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/rows"
 )
 
 func TestTheScanOfAQueueBeginsBehindItsDeletedEntries(t *testing.T) {
@@ -42,6 +46,52 @@ func TestScansSkipExpiredEntriesOnlyForLaterMessages(t *testing.T) {
 			t.Errorf("step %d finds %s in %d rows, want %+v", i, first, w.store.Read, step)
 		}
 		w.change(mapstate.Changes{})
+	}
+}
+
+// uncompacted counts the rows that reverse scans pass in a store which keeps its tombstones.
+type uncompacted struct {
+	rows.Store
+	written []string // the sorted keys of all entries, also of deleted ones
+	steps   int
+}
+
+func (s *uncompacted) ScanBack(from, to []byte, limit int, visit func(key, value []byte) error) error {
+	reached := string(from)
+	err := s.Store.ScanBack(from, to, limit, func(key, value []byte) error {
+		err := visit(key, value)
+		if err != nil {
+			reached = string(key)
+		}
+		return err
+	})
+	s.steps += sort.SearchStrings(s.written, string(to)) - sort.SearchStrings(s.written, reached)
+	return err
+}
+
+// A large window lies in the map of open windows until it closes, so that map is empty again and again.
+func TestBatchesDoNotStepOverAllDeletedWindows(t *testing.T) {
+	for _, windows := range []int{100, 1000} {
+		w := newWorld()
+		store := &uncompacted{Store: &w.store}
+		w.rows.Store = store
+		w.Registry.Declare(w.to.Type, []protocol.StateSpec{{Name: "m", Type: mapstate.Type("text", windowtimer.EntryType)}})
+		for _, window := range puts(0, windows).Entries {
+			w.batch = &Batch{Target: w.to, Started: w.now, Inputs: make([][]byte, 2), Expiry: ExpiryTime{ByClock: true}}
+			w.Attach(w.batch, nil)
+			must(0, w.batch.Complete(w.store.Get, w.now))
+			if _, known := w.batch.Reads.maps[0].views[0].Lookup(window.Key); !known {
+				t.Fatalf("the batch would have to ask for the new window %s", window.Key)
+			}
+			w.change(mapstate.Changes{Entries: []mapstate.Entry{window}})
+			w.commit()
+			store.written = append(store.written, string(w.call().Reads.maps[0].source.keys.Row(window.Key)))
+			w.change(mapstate.Changes{Entries: []mapstate.Entry{{Key: window.Key}}})
+			w.commit()
+		}
+		if store.steps > windows {
+			t.Errorf("%d windows have taken %d steps", windows, store.steps)
+		}
 	}
 }
 

@@ -112,17 +112,26 @@ func (s *mapSource) Scan(span mapstate.Span, reverse bool, visit func(mapstate.E
 	return damage
 }
 
-// tail returns the span behind the last row. An expired or deleted row counts too, so that one step
-// finds it. The span is empty after an error, which must fail only a call that reads entries.
+// tail returns a span without entries at the end of the map. The span is empty after an error, which
+// must fail only a call that reads entries.
+//
+// It is kept as a gap, and does not grow again when the last entry is deleted: in a map that is often
+// empty, each search for the last row would step over all rows that were deleted before.
 func (s *mapSource) tail() mapstate.Span {
+	for _, g := range s.gaps {
+		if g.Stop == mapstate.End {
+			return g.Span
+		}
+	}
 	tail := mapstate.All
 	m := merge{mapSource: s, rest: mapstate.All, reverse: true, visit: func(key string, _ []byte) error {
-		tail.Start = mapstate.After(key)
+		tail.Start = mapstate.After(key) // An expired row counts too, so that the search ends at once.
 		return rows.ErrEnough
 	}}
 	if err := m.run(); err != nil && !errors.Is(err, rows.ErrEnough) {
 		return mapstate.Span{}
 	}
+	s.found = append(s.found, gap{Span: tail, reverse: true})
 	return tail
 }
 
