@@ -16,6 +16,7 @@ type identity struct {
 	call  *Call
 	first int // the call's first message with an id
 	id    string
+	at    time.Time // of that message, once sent is above 0; zero: it has none
 	sent  int
 	came  map[string]bool // ids of the call's messages, once they are asked for
 	given map[string]bool // ids that the function has sent, once they are asked for
@@ -67,9 +68,11 @@ func (i *identity) message(argument []byte, delay time.Duration) ([]byte, []prot
 		argument = protocol.WithoutMetadata(argument, protocol.IDKey)
 		break
 	}
-	at := timeOf(i.call.Invocations()[i.first])
-	added := protocol.Identified(i.next(), at.Add(delay))
-	if _, stated := protocol.StatedTime(argument); stated || at.IsZero() {
+	if i.sent == 0 { // The time is read late, because our SDKs give their own ids and never need it.
+		i.at = timeOf(i.call.Invocations()[i.first])
+	}
+	added := protocol.Identified(i.next(), i.at.Add(delay))
+	if _, stated := protocol.StatedTime(argument); stated || i.at.IsZero() {
 		added = added[:1]
 	}
 	return argument, added

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -101,6 +102,23 @@ func TestABatchWithAMessageWithoutAnIDSendsNoIDTwice(t *testing.T) {
 		if want := []string{"test/f/in/0/7.1", "test/f/in/0/7.0", "test/f/in/0/7.2", "test/f/in/0/7.0"}; !slices.Equal(ids, want) {
 			t.Errorf("the messages have the ids %q, want %q", ids, want)
 		}
+	}
+}
+
+// Allocations stand for steps here: each reading of a header copies its name, if that is long.
+func TestTheHeadersOfARecordAreNotReadForEachSentMessage(t *testing.T) {
+	const headers, messages = 100, 100
+	metadata := append(place(7), slices.Repeat([]protocol.KafkaHeader{{Key: strings.Repeat("n", 1000)}}, headers)...)
+	plain, call := protocol.AppendTypedValue(nil, "test/v", []byte("v")), new(Call)
+	call.Inputs = [][]byte{protocol.AppendIngressInvocation(nil, "test/v", []byte("v"), metadata...)}
+	steps := testing.AllocsPerRun(1, func() {
+		ids := identity{call: call, id: "parent"}
+		for range messages {
+			ids.message(plain, 0)
+		}
+	})
+	if steps > 10*(headers+messages) {
+		t.Errorf("%d messages of a record with %d headers have taken %v allocations", messages, headers, steps)
 	}
 }
 
