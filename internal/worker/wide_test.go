@@ -430,3 +430,14 @@ func TestASlowFunctionTakesNoFurtherRecord(t *testing.T) {
 		}
 	})
 }
+
+func TestASlowFunctionThatSkipsFailuresLosesNothingInABacklog(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		r := wideRun{count: 2, endpoint: "onFailure: skip, maxAttempts: 1, "}
+		_, want := r.narrow().play(t)
+		r.before = func(*statefun.Context, string) error { time.Sleep(200 * time.Millisecond); return nil }
+		if failed := r.expect(t, want).metric(failedCalls); failed > 0 {
+			t.Errorf("%v calls have failed", failed)
+		}
+	})
+}
