@@ -87,7 +87,7 @@ def stage(folder: Path, source_url: str) -> None:
     (pages / "api").mkdir()
     for module in api.TASKS:
         (pages / f"api/{module}.md").write_text(api.page(module))
-    shutil.copy(HERE / "tables.css", pages)
+    shutil.copy(HERE / "site.css", pages)
     shutil.copy(HERE / "docstrings.py", folder)
     nav = json.dumps(menu(adapt_page(DOCS / "README.md", source_url)))
     (folder / "mkdocs.yml").write_text(f"{(HERE / 'mkdocs.yml').read_text()}nav: {nav}\n")

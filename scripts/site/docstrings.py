@@ -12,6 +12,10 @@ class Docstrings(griffe.Extension):
         if obj.docstring:
             obj.docstring.value = re.sub(r"(?m)^::$", "", obj.docstring.value).replace("::\n", ":\n")
 
+    def on_package(self, *, pkg: griffe.Module, **_: Any) -> None:
+        """Griffe calls on_object only for the members of a package."""
+        self.on_object(obj=pkg)
+
     def on_attribute(self, *, attr: griffe.Attribute, **_: Any) -> None:
         """Hides what constructors assign, and gives each method that AsyncTestKit wraps a link to the original."""
         if attr.labels == {"instance-attribute"}:

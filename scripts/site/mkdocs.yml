@@ -5,7 +5,7 @@ theme:
   name: material
   font: false # the default fonts load from Google
   features: [content.code.copy, navigation.footer]
-extra_css: [tables.css]
+extra_css: [site.css]
 markdown_extensions:
   - tables
   - pymdownx.superfences

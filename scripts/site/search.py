@@ -3,12 +3,15 @@
 import json
 import re
 import sys
+import tomllib
 from pathlib import Path
 
 import api
 
 # Where the pinned version of Zensical sorts all results, before it takes the first ten.
 SORT = "l.items.sort(ht(...s))"
+# Where it demands all words of a query, so that one word which the manual does not use hides every result.
+ALL_WORDS = 'Yt(n,"and",'
 
 
 def part_of(location: str) -> str:
@@ -17,6 +20,15 @@ def part_of(location: str) -> str:
     if location.startswith(("start/", "write/", "operate/", "change/", "examples.html")):
         return "guide"
     return "api" if location.startswith("api/") else "reference"
+
+
+def add_keywords(sections: dict[str, dict[str, str]]) -> None:
+    file = Path(__file__).with_name("keywords.toml")
+    for location, keywords in tomllib.loads(file.read_text(encoding="utf-8")).items():
+        if location not in sections:
+            sys.exit(f"{file} names {location}, which the site does not have")
+        sections[location]["keywords"] = keywords  # for the ranking
+        sections[location]["text"] += f" <p>Keywords: {keywords}</p>"  # Zensical searches no field of ours
 
 
 def adapt_index(file: Path, contents: str) -> None:
@@ -29,13 +41,15 @@ def adapt_index(file: Path, contents: str) -> None:
         anchor = section["location"].partition("#")[2]
         if anchor.startswith("statefun_kafka."):
             section["title"] = api.as_written(anchor)
+    add_keywords({section["location"]: section for section in index["items"]})
     file.write_text(json.dumps(index, separators=(",", ":")))
 
 
 def add_ranking(worker: Path) -> None:
     code = worker.read_text(encoding="utf-8")
-    if code.count(SORT) != 1:
-        sys.exit(f"Zensical's {worker.name} has changed: set SORT in {__file__} to the expression that sorts its results")
+    if code.count(SORT) != 1 or code.count(ALL_WORDS) != 1:
+        sys.exit(f"Zensical's {worker.name} has changed: set SORT and ALL_WORDS in {__file__} to its new expressions")
+    code = code.replace(ALL_WORDS, ALL_WORDS.replace("and", "or"))
     ranking = Path(__file__).with_name("ranking.js").read_text(encoding="utf-8")
     worker.write_text(ranking + code.replace(SORT, f"rank({SORT})"), encoding="utf-8")
 

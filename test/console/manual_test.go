@@ -57,7 +57,7 @@ func readManual(b *browser) {
 func checkSelection(b *browser) {
 	for _, page := range []struct{ name, wanted, unwanted string }{
 		{"index", "remembers state for each Kafka key", "make docs"},
-		{"api/statefun_kafka", "(?s)Declare functions.*Handle a message.*forward.*Serve functions", "names_mistakes|passed_on|ToFunction|Effects|MapBase"},
+		{"api/statefun_kafka", "(?s)Declare functions.*Handle a message.*forward.*Serve functions", "names_mistakes|passed_on|ToFunction|Effects|MapBase|key::"},
 	} {
 		b.do(chromedp.Navigate(b.site + "/" + page.name + ".html"))
 		text := ask(b, chromedp.Evaluate[string]("document.querySelector('article').textContent"))
@@ -118,6 +118,8 @@ func searchSections(b *browser) {
 		"sliding window": "/write/windows", "repartition": "#filter-repartition", "global table": "#what-is-missing",
 		"interactive queries": "#interactive-queries", "schema evolution": "#schema-evolution", "Faust": "/start/coming-from",
 		"ctx.send": "Context.send$", "sf.Topic": "kafka.Topic$",
+		"hello world": "/start/quickstart", "delayed message": "#delays", "migrate from Flink": "/start/flink",
+		"batch processing": "batches|write/database",
 	}) {
 		b.t.Error(miss)
 	}
