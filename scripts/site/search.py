@@ -24,11 +24,13 @@ def part_of(location: str) -> str:
 
 def add_keywords(sections: dict[str, dict[str, str]]) -> None:
     file = Path(__file__).with_name("keywords.toml")
-    for location, keywords in tomllib.loads(file.read_text(encoding="utf-8")).items():
-        if location not in sections:
-            sys.exit(f"{file} names {location}, which the site does not have")
-        sections[location]["keywords"] = keywords  # for the ranking
-        sections[location]["text"] += f" <p>Keywords: {keywords}</p>"  # Zensical searches no field of ours
+    for page, anchors in tomllib.loads(file.read_text(encoding="utf-8")).items():
+        for anchor, keywords in anchors.items():
+            location = f"{page}.html" if anchor == "top" else f"{page}.html#{anchor}"
+            if location not in sections:
+                sys.exit(f"{file} names {location}, which the site does not have")
+            sections[location]["keywords"] = keywords  # for the ranking
+            sections[location]["text"] += f" <p>Keywords: {keywords}</p>"  # Zensical searches no field of ours
 
 
 def adapt_index(file: Path, contents: str) -> None:

@@ -120,6 +120,12 @@ func searchSections(b *browser) {
 		"ctx.send": "Context.send$", "sf.Topic": "kafka.Topic$",
 		"hello world": "/start/quickstart", "delayed message": "#delays", "migrate from Flink": "/start/flink",
 		"batch processing": "batches|write/database",
+		// The words of other systems.
+		"broadcast": "#what-is-missing", "hot key": "maps.html#limits", "celery": "/write/workflows", "checkpoint": "concepts.html#state",
+		// Forms that neither a heading nor a keyword has.
+		"debouncing": "#a-debounce", "retry policies": "#when-a-call-fails", "serialisation": "python.html#messages",
+		"fanout": "#run-steps-side-by-side", "back-pressure": "concepts.html#worker", "kuberne": "/operate/kubernetes",
+		"canceling timers": "#cancel-a-timer", "how do I delete state": "#erase-a-customer",
 	}) {
 		b.t.Error(miss)
 	}
