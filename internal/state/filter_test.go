@@ -156,7 +156,18 @@ func TestAFullFilterGoesOnTakingKeys(t *testing.T) {
 	}
 }
 
-func filterKey(i uint32) []byte { return binary.BigEndian.AppendUint32([]byte{KindValue}, i) }
+// filterKey gives the keys of values and of expiry rows in turns.
+func filterKey(i uint32) []byte {
+	kinds := [...]byte{KindValue, KindExpiry}
+	return binary.BigEndian.AppendUint32([]byte{kinds[i%2]}, i)
+}
+
+func TestFiltersLeaveOutTheRequestsOfWebClients(t *testing.T) {
+	request := protocol.Address{Type: protocol.TypeName{Namespace: protocol.HTTPNamespace, Name: "shop"}, ID: "1"}
+	if isFiltered(ValueKey(request, "answer")) || isFiltered(ExpiryKey(request, "answer")) {
+		t.Error("the rows of a request would keep their room in a filter")
+	}
+}
 
 func TestFiltersKnowMostRowsThatAreMissing(t *testing.T) {
 	t.Parallel()

@@ -27,7 +27,7 @@ type refill struct {
 	partition int32
 	filter    *filter
 	pageKeys  int      // refillPageKeys, but for tests
-	from, to  []byte   // the keys that are still to be read; from is nil after the last page
+	from, to  []byte   // the keys of one kind that are still to be read; from is nil after the last page
 	hashes    []uint64 // of the keys of the page that was read last
 }
 
@@ -36,7 +36,7 @@ type refill struct {
 // Refills start here and not in Open, because only a partition that gets new addresses gains from a filter. So no memory or time goes
 // to partitions that have moved to other workers, to standbys, or to a command that only scans the folder.
 func (s *Store) missed(p int32, key []byte) {
-	if !isValue(key) {
+	if !isFiltered(key) {
 		return
 	}
 	s.metrics.unfiltered.Inc()
@@ -82,7 +82,11 @@ func (r *refill) fill() error {
 	if err != nil {
 		return err
 	}
-	keys = max(keys-entries, 0)
+	expiries, err := r.estimateKeys(KindRange(KindExpiry))
+	if err != nil {
+		return err
+	}
+	keys = max(keys-entries, 0) + expiries
 	r.reserve(keys + keys/2)
 	for {
 		if err := r.readPage(); err != nil || !r.addPage() {
@@ -139,13 +143,16 @@ func (r *refill) readPage() error {
 			return errPageFull
 		}
 		keys, size = keys+1, size+len(key)+len(value)
-		if isValue(key) {
+		if isFiltered(key) {
 			r.hashes = append(r.hashes, r.store.filters.hash(key))
 		}
 		return nil
 	})
 	if err != nil && !errors.Is(err, errPageFull) {
 		return err
+	}
+	if next == nil && r.from[0] == KindValue {
+		next, r.to = KindRange(KindExpiry)
 	}
 	r.from = next
 	return nil
