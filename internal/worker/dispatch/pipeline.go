@@ -30,11 +30,6 @@ const (
 	// A request has more than largeRequest calls only if the endpoint answers them in requestTime.
 	largeRequest = 128
 	requestTime  = 4 * time.Millisecond
-
-	// BacklogFrom is how long a message must have waited for its call to count as part of a backlog.
-	BacklogFrom = 40 * time.Millisecond
-	// promptFor is for how long after a call without a backlog more such calls are expected.
-	promptFor = 30 * time.Second
 )
 
 // pipeline is what a limit knows to allow calls without a trial.
@@ -100,34 +95,6 @@ func (l *limit) drainPipeline(now time.Time) {
 	l.trial, l.down, l.rest, l.resting = trial{}, false, 0, now
 	l.tally.beginAfter(now)
 }
-
-// expectsPromptCalls reports whether the next message of the endpoint may find no backlog. That
-// holds for an idle function however long ago its last call was, or each call of a function that
-// is rarely used would wait behind the pipeline of another.
-func (e *Endpoint) expectsPromptCalls(now time.Time) bool {
-	return now.Before(e.promptUntil) || !e.called.IsZero() && e.Ready() == 0 && !e.isCanary()
-}
-
-// findAlone tells each endpoint whether it is Alone.
-func (d *Dispatcher) findAlone(now time.Time) {
-	prompt := 0
-	for _, e := range d.endpoints {
-		if e.expectsPromptCalls(now) {
-			prompt++
-		}
-	}
-	for _, e := range d.endpoints {
-		p := &e.limit.pipeline
-		p.alone = prompt == 0 || prompt == 1 && e.expectsPromptCalls(now)
-		if !p.alone && p.before > 0 {
-			e.limit.drainPipeline(now)
-		}
-	}
-}
-
-// Alone reports whether all other functions have backlogs, or have never been called. Only then
-// may the worker trade latency for the throughput of this endpoint.
-func (e *Endpoint) Alone() bool { return e.limit.pipeline.alone }
 
 // CallsPerRequest is how many calls should share an HTTP request at most. Beside a quiet function
 // the calls are not divided, because its calls would then find each process of the server busy.
