@@ -33,13 +33,15 @@ type refill struct {
 
 // missed notes that Pebble was asked for a row that does not exist, and starts the refill that spares further such questions.
 //
-// Refills start here and not in Open, because only a partition that gets new addresses gains from a filter. So no memory or time goes
+// Refills start here and not in Open, because only a partition that is asked for missing rows gains from a filter. So no memory or time goes
 // to partitions that have moved to other workers, to standbys, or to a command that only scans the folder.
 func (s *Store) missed(p int32, key []byte) {
 	if !isFiltered(key) {
 		return
 	}
-	s.metrics.unfiltered.Inc()
+	if key[0] == KindValue { // Operators compare the count with their new addresses.
+		s.metrics.unfiltered.Inc()
+	}
 	r := claimRefill(s, p)
 	if r == nil || s.enter() != nil {
 		return
