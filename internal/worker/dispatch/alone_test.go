@@ -5,7 +5,24 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/states"
 )
+
+// send begins a call with a message that one function has just sent to another.
+func (s *busyServer) send(t *testing.T, from, to string) {
+	t.Helper()
+	at := func(name string) *protocol.Address {
+		return &protocol.Address{Type: protocol.TypeName{Namespace: "shop", Name: name}, ID: "1"}
+	}
+	var q *task.Queue
+	k := task.New(task.Config{Registry: states.NewRegistry(), Ready: func(ready *task.Queue) { q = ready }, Held: func(int64) {}})
+	k.Deliver(protocol.Envelope{Target: *at(to), Invocation: protocol.AppendInvocation(nil, at(from), nil)}, s.now.UnixMilli())
+	e := s.d.Endpoint(q.Type)
+	if begun, err := s.d.Begin(t.Context(), &Call{}, e, q, s.now); !begun || err != nil {
+		t.Fatalf("the call of %s has not begun: %v", to, err)
+	}
+}
 
 func TestAChainWithABacklogIsAloneUnlessAFunctionExpectsPromptCalls(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -26,7 +43,20 @@ func TestAChainWithABacklogIsAloneUnlessAFunctionExpectsPromptCalls(t *testing.T
 			s.call(t, second, 0)
 		}},
 		"the second function gets no more messages": {lasts: time.Hour, second: true, then: func(s *busyServer, _ *Endpoint) {
-			s.now = s.now.Add(downstreamFor)
+			s.now = s.now.Add(backlogFor)
+		}},
+		"a third function follows": {lasts: time.Second, first: true, second: true, then: func(s *busyServer, _ *Endpoint) {
+			s.send(t, "second", "third")
+		}},
+		"another function sends messages to itself": {lasts: time.Hour, then: func(s *busyServer, _ *Endpoint) {
+			s.send(t, "quiet", "quiet")
+		}},
+		"two functions go on sending messages to each other": {lasts: time.Hour, then: func(s *busyServer, _ *Endpoint) {
+			for range 2 {
+				s.send(t, "second", "third")
+				s.send(t, "third", "second")
+				s.now = s.now.Add(backlogFor / 2)
+			}
 		}},
 	} {
 		s := newBusyServer(true)
@@ -35,7 +65,7 @@ func TestAChainWithABacklogIsAloneUnlessAFunctionExpectsPromptCalls(t *testing.T
 		s.now = s.now.Add(c.lasts)
 		s.busy.ready(queueOf(t, "waits too"))
 		s.call(t, s.busy, time.Second)
-		s.callOfAge(t, second, 0, time.Second)
+		s.send(t, "busy", "second")
 		if c.then != nil {
 			c.then(s, second)
 		}

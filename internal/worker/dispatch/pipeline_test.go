@@ -39,13 +39,9 @@ func (s *busyServer) compute(perSecond int, length time.Duration) (lowest, highe
 
 // call begins a call whose message has waited for some time.
 func (s *busyServer) call(t *testing.T, e *Endpoint, waited time.Duration) {
-	s.callOfAge(t, e, waited, waited)
-}
-
-func (s *busyServer) callOfAge(t *testing.T, e *Endpoint, waited, age time.Duration) {
 	c := &Call{}
 	c.Started, c.Waited = s.now, waited
-	e.noteAge(s.now, waited, age)
+	e.noteWait(s.now, waited, nil)
 	s.d.begin(t.Context(), c, e)
 }
 
