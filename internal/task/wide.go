@@ -60,7 +60,20 @@ func (w *width) learn(sent, taken int) {
 		return
 	}
 	w.inVain = min(w.inVain+1, mostInVain)
-	w.rest = 1<<w.inVain - 2
+	w.beginRest()
+}
+
+func (w *width) beginRest() { w.rest = max(1<<w.inVain-2, 0) }
+
+// takeTurn reports whether the next call may be wide. The next rest begins with that call, because
+// a thousand other calls may begin before its answer shows whether it has gained anything.
+func (w *width) takeTurn() bool {
+	if w.rest > 0 {
+		w.rest--
+		return false
+	}
+	w.beginRest()
+	return true
 }
 
 // wide is the part of a Call that only a wide call has.
@@ -90,11 +103,7 @@ func (o *TimeOrder) widen(c *Call, most int) {
 		}
 		latest = max(latest, m.time)
 	}
-	if n <= narrow {
-		return
-	}
-	if q.width.rest > 0 {
-		q.width.rest--
+	if n <= narrow || !q.width.takeTurn() {
 		return
 	}
 	c.wide = wide{narrow: narrow, narrowLatest: c.Latest, further: n - narrow, times: make(protocol.Times, 0, 8*n)}
