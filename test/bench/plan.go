@@ -7,27 +7,32 @@ import (
 	"strings"
 )
 
-// page is the name of pageScenarios in --scenarios.
-const page = "page"
+// pages has the names in --scenarios that stand for all figures of a page of the manual. To keep
+// a run short, each scenario names only the systems that the page shows for it.
+var pages = map[string]string{"page": pageScenarios, "features": featureScenarios}
 
 // pageScenarios are those of make bench-peers, from which docs/reference/performance.md is written.
-// To keep the run short, each scenario names only the systems that the page shows for it.
 //
 // Latencies come after the scenarios that make many small transactions, because the broker's JVM
-// still compiles that code after the warm-up. The last scenario leaves the disk busy.
+// still compiles that code after the warm-up.
 const pageScenarios = "start:worker+statefun+streams+restate," +
-	"drain:floor+worker+official+embedded+recording+statefun+streams+restate," +
-	"distinct:worker+embedded+streams,recurring:worker+embedded+streams," +
-	"recurring-large:embedded+streams,recurring-many:embedded+streams,hops:worker+embedded,inside," +
-	"drain-json:worker,drain-avro:worker,id-key:worker,id-field,id-field-time," +
+	"drain:floor+worker+official+embedded+statefun+streams+restate," +
+	"distinct:worker+embedded+streams,recurring:worker+embedded+streams,hops:worker+embedded," +
+	"id-key:worker,id-field,id-field-time," +
 	"sdks-python,python-hot,python-many,python-map-few-filled,python-map-hot-filled,python-prefetch-hot-filled," +
-	"python-map-many-filled,python-prefetch-many-filled,python-window," +
-	"python-shape-time,python-shape-hot-time,python-shape-window-time,python-shape-chain,python-batches," +
-	"waiting-go-200ms:worker,waiting-python-200ms,scaling-1:worker,scaling-4:worker,storm:worker,saga-all,steps-all,map-all," +
-	"ten-calm:worker,ten-slow:worker,ten-hanging:worker,ten-throttled:worker,ten-refusing:worker,ten-failing:worker,ten-verbose:worker," +
-	"reads-200:worker,reads-2000:worker,web-200:worker,latency-200:floor+worker+statefun+streams+restate," +
+	"python-map-many-filled,python-prefetch-many-filled," +
+	"python-shape-plain:worker,python-shape-time,python-shape-hot-time,python-shape-large,python-shape-chain," +
+	"python-shape-window:worker,python-shape-window-time,steps-all," +
 	"failover-warm:worker,failover-cold:worker,failover-standby:worker,planned-stop:worker,rolling:worker," +
-	"restart:worker,distinct-restart:worker"
+	"web-200:worker,latency-200:floor+worker+statefun+streams+restate,restart:worker"
+
+// featureScenarios are those of make bench-features, for docs/internals/measurements.md. The last
+// one leaves the disk busy.
+const featureScenarios = "drain:worker+recording,recurring-large:embedded+streams,recurring-many:embedded+streams,inside," +
+	"drain-json:worker,drain-avro:worker,python-batches," +
+	"waiting-go-200ms:worker,waiting-python-200ms,scaling-1:worker,scaling-4:worker,storm:worker,saga-all,map-all," +
+	"ten-calm:worker,ten-slow:worker,ten-hanging:worker,ten-throttled:worker,ten-refusing:worker,ten-failing:worker,ten-verbose:worker," +
+	"reads-200:worker,reads-2000:worker,distinct-restart:worker"
 
 // sdkOf names the Go SDK of the scenarios that do not take it from --sdk.
 var sdkOf = map[string]string{largeStates: ownGo, manyIDs: ownGo, besideBacklog: ownGo}
@@ -123,9 +128,9 @@ func (o options) roundsOf(scenario string) int {
 
 // readScenarios gives the names that --scenarios stands for, and the systems of those scenarios that are limited to some.
 func readScenarios(list string) (names []string, only map[string][]string, err error) {
-	entries := split(list)
-	if i := slices.Index(entries, page); i >= 0 {
-		entries = slices.Replace(entries, i, i+1, split(pageScenarios)...)
+	var entries []string
+	for _, entry := range split(list) {
+		entries = append(entries, split(cmp.Or(pages[entry], entry))...)
 	}
 	only = map[string][]string{}
 	for _, entry := range entries {

@@ -37,14 +37,16 @@ distinct-python-own worker/own
 	}
 }
 
-func TestEachScenarioOfThePageHasASystem(t *testing.T) {
-	got := planned(t, options{SDK: ownGo, Systems: "floor,worker,official,embedded,recording", Peers: "statefun,streams,restate", Scenarios: page})
-	if lines := strings.Count(got, "\n"); lines != len(split(families.Replace(pageScenarios))) {
-		t.Errorf("the plan has %d scenarios:\n%s", lines, got)
-	}
-	for line := range strings.Lines(got) {
-		if !strings.Contains(line, " ") {
-			t.Errorf("no system runs %s", line)
+func TestEachScenarioOfAPageHasASystem(t *testing.T) {
+	for page, scenarios := range pages {
+		got := planned(t, options{SDK: ownGo, Systems: "floor,worker,official,embedded,recording", Peers: "statefun,streams,restate", Scenarios: page})
+		if lines := strings.Count(got, "\n"); lines != len(split(families.Replace(scenarios))) {
+			t.Errorf("the plan has %d scenarios:\n%s", lines, got)
+		}
+		for line := range strings.Lines(got) {
+			if !strings.Contains(line, " ") {
+				t.Errorf("no system runs %s", line)
+			}
 		}
 	}
 }
