@@ -35,7 +35,7 @@ func TestThePartsOfTheManualStayWithinTheirBudgets(t *testing.T) {
 		{"the other pages of the reference", "docs/reference/*.md", 52_600},
 		{"the contract for SDKs", "docs/internals/sdk.md docs/internals/many-calls.md", 6_600},
 		{"the notes on older releases", "docs/releases/*.md", 2_650},
-		{"the details behind the reference", detailPages, 12_750},
+		{"the details behind the reference", detailPages, 12_720},
 		{"the pages for contributors", "CONTRIBUTING.md docs/internals/*.md", 11_700},
 		{"the guides", "docs/*.md", 44_900},
 		{"the entries of the changelog", "CHANGELOG.md", 6_650},
