@@ -48,7 +48,7 @@ func TestThePartsOfTheManualStayWithinTheirBudgets(t *testing.T) {
 			counted[file] = true
 		}
 		if words > part.budget {
-			t.Errorf("%s have %d words, and may have %d: remove repeats, or raise the budget for a new subject", part.name, words, part.budget)
+			t.Errorf("%s have %d words, and may have %d: remove repeats and what readers do not need, because budgets only fall", part.name, words, part.budget)
 		}
 		if words < part.budget*9/10 {
 			t.Errorf("%s have shrunk to %d words: lower their budget of %d, so that they stay short", part.name, words, part.budget)
