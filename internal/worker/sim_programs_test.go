@@ -215,6 +215,12 @@ func TestATimerThatIsOvertakenAndCancelledCountsAsLate(t *testing.T) {
 	}
 }
 
+// In the fourth program, a message on a way that the module lacks is ahead of its function's backlog,
+// and finds a state that has expired by its time.
+func TestAMessageThatOvertakesAnExpiryIsReported(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) { judgeAfterOutage(t, programs.NewGroup(1799028597535, 16)) })
+}
+
 func TestRandomProgramsLiveAreLikeTheirModel(t *testing.T) {
 	eachGroup(t, func(t *testing.T, g programs.Group) []string {
 		r := newProgramRun(t, g, []string{"", byTime, byTime}[(g[0].Seed+2)%3])

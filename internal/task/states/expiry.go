@@ -80,6 +80,33 @@ func (k *known) expire(now time.Time) error {
 	return nil
 }
 
+// earlierExpiry returns the earlier of two expiries, where zero means never.
+func earlierExpiry(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
+// Overdue returns for how many milliseconds a state or an entry that the function has seen had
+// expired at the time of the first message. That is 0 unless Expiry is earlier than that time.
+func (b *Batch) Overdue() int64 {
+	var earliest time.Time
+	for i := range b.states {
+		switch k := &b.states[i]; {
+		case k.asMap != nil:
+			earliest = earlierExpiry(earliest, k.asMap.source.overdue)
+		case k.present && k.expiryRow != nil && k.spec.Mode != protocol.ExpireNone:
+			e, _ := state.ParseExpiry(k.expiryRow) // expire has read it
+			earliest = earlierExpiry(earliest, e.At)
+		}
+	}
+	if earliest.IsZero() {
+		return 0
+	}
+	return max(b.First-earliest.UnixMilli(), 0)
+}
+
 // endAtExpiry ends a batch before the first message at whose time a state has expired. The loop
 // reads the store for that only if the messages differ in their times.
 func (st *Backend) endAtExpiry(b *Batch, k *known, endBefore func(millis int64)) {

@@ -30,6 +30,7 @@ type mapSource struct {
 
 	found      gaps
 	nextExpiry time.Time // the earliest after first among the entries that were handed out; zero: there is none
+	overdue    time.Time // likewise, the earliest that is not after first
 }
 
 // sourceOf runs on the loop. The trees are copied lazily, so its cost does not grow with them.
@@ -73,8 +74,12 @@ func (s *mapSource) valueOf(row []byte) ([]byte, error) {
 	if err != nil || e.HasExpired(s.at) {
 		return nil, err
 	}
-	if !s.at.IsZero() && e.Expires.After(s.first) && (s.nextExpiry.IsZero() || e.Expires.Before(s.nextExpiry)) {
-		s.nextExpiry = e.Expires
+	switch {
+	case s.at.IsZero():
+	case e.Expires.After(s.first):
+		s.nextExpiry = earlierExpiry(s.nextExpiry, e.Expires)
+	default:
+		s.overdue = earlierExpiry(s.overdue, e.Expires)
 	}
 	return bytes.Clone(e.Bytes), nil // a function in process may change what it gets
 }
