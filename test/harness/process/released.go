@@ -21,12 +21,13 @@ const (
 	FifthRelease   = "b76176f4" // 0.5.0
 	SixthRelease   = "9c67f0c6" // 0.6.0
 	SeventhRelease = "b2f62281" // 0.7.0
+	EighthRelease  = "e575456e" // 0.8.0
 )
 
 // Releases are all released versions, the oldest first.
 var Releases = []string{
 	FirstRelease, SecondRelease, ThirdRelease, FourthRelease, FifthRelease, SixthRelease,
-	SeventhRelease,
+	SeventhRelease, EighthRelease,
 }
 
 // LastRelease is the newest released version.
