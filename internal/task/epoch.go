@@ -58,10 +58,30 @@ type EpochStart struct {
 // for that: it is the newest one, and older records may still wait, or be read again after a crash.
 func (s *Source) NoteEpochs(starts []EpochStart) {
 	for _, start := range starts {
+		for len(s.epochs) > 0 && s.epochs[len(s.epochs)-1].Offset >= start.Offset { // The reader was set back.
+			s.epochs = s.epochs[:len(s.epochs)-1]
+		}
 		if n := len(s.epochs); n == 0 || s.epochs[n-1].Epoch != start.Epoch {
 			s.epochs = append(s.epochs, start)
 		}
 	}
+}
+
+// forgetEpochs drops the epochs whose records are all done. So after a cut, the limit of the source's
+// unfinished records also bounds its epochs, however often the partition gets a new leader.
+func (s *Source) forgetEpochs() {
+	kept, entries := s.epochs[:0], s.entries
+	for i, start := range s.epochs {
+		needed := i == len(s.epochs)-1 || s.epochs[i+1].Offset > s.next
+		for !needed && len(entries) > 0 && entries[0].offset < s.epochs[i+1].Offset {
+			needed = entries[0].left > 0 && entries[0].offset >= start.Offset
+			entries = entries[1:]
+		}
+		if needed {
+			kept = append(kept, start)
+		}
+	}
+	s.epochs = kept
 }
 
 func (s *Source) epochOf(offset int64) int32 {
