@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
 )
 
@@ -38,10 +39,14 @@ func TopicIDText(id [16]byte) string {
 	return base64.RawURLEncoding.EncodeToString(id[:])
 }
 
-var partitionIDEnding = regexp.MustCompile(`-[0-9]+\.[0-9a-z]{10,13}$`)
+var partitionIDEnding = regexp.MustCompile(`-([0-9]+)\.[0-9a-z]{10,13}$`)
 
-// IsPartitionID reports whether an id has the form of a PartitionID.
-func IsPartitionID(id string) bool { return partitionIDEnding.MatchString(id) }
+// IsPartitionID reports whether PartitionID has made an id. A program's own id can have the same
+// form, as invoice-12.2026january has, so the ending serves as a checksum.
+func IsPartitionID(id string) bool {
+	ending := partitionIDEnding.FindStringSubmatch(id)
+	return ending != nil && ending[1] == strconv.Itoa(int(KeyHash(id)))
+}
 
 // PartitionID is the id to which a partition of a topic gives its batches, such as
 // orders-3.5be01c7kq2x. Its results can never change.

@@ -88,7 +88,7 @@ func TestAMessageOfABatchHasNoIDThatWouldChangeWithTheCut(t *testing.T) {
 func TestAMessageToAnIDOfTheSendersChoiceIsNoReply(t *testing.T) {
 	f := batchesOf(func(*statefun.Context, numberRecords) error { return nil })
 	sender := statefun.Function{Type: "t/sender", Invoke: func(ctx *statefun.Context, m statefun.Message) error {
-		ctx.Send(f.Type.At("in-0"), m.TypedValue())
+		ctx.Send(f.Type.At("invoice-12.2026january"), m.TypedValue())
 		return nil
 	}}
 	if err := statefuntest.New(t, f, sender).Try(sender.Type.At("a"), statefun.Int64.Of(1)); !strings.Contains(fmt.Sprint(err), "takes only records") {
