@@ -40,9 +40,7 @@ var backlogOrders = []string{BacklogOrderArrival, BacklogOrderTime}
 // for. A generated module has no application document, because the user may have one.
 func (r *reader) settleBacklogOrder() {
 	a := &r.module.Application
-	if a.BacklogOrder == "" && r.wantsTimeOrder {
-		a.BacklogOrder = BacklogOrderTime
-	}
+	a.BacklogOrder = cmp.Or(a.BacklogOrder, r.ingressOrder)
 	switch {
 	case a.BacklogOrder != BacklogOrderTime:
 	case a.TimersWait < 0:

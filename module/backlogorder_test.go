@@ -1,6 +1,8 @@
 package module_test
 
 import (
+	"encoding/json"
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -32,6 +34,35 @@ spec: {id: t/in, address: localhost:1, consumerGroupId: app, backlogOrder: time,
 			t.Errorf("%s: the order is %q, want %q", application, m.Application.BacklogOrder, want)
 		case err != nil && !(strings.HasPrefix(want, "does not") && strings.Contains(err.Error(), want)):
 			t.Errorf("%s: %v, want %q", application, err, want)
+		}
+	}
+}
+
+func TestAStatedArrivalIsKnownButNotPrinted(t *testing.T) {
+	const text = `kind: io.statefun.endpoints.v2/http
+spec: {functions: t/*, urlPathTemplate: http://localhost:1/}
+---
+kind: io.statefun.kafka.v1/ingress
+spec: {id: t/a, address: localhost:1, consumerGroupId: app, %s topics: [{topic: a, valueType: t/v, targets: [t/f]}]}
+---
+kind: io.statefun.kafka.v1/ingress
+spec: {id: t/b, address: localhost:1, consumerGroupId: app, %s topics: [{topic: b, valueType: t/v, targets: [t/f]}]}
+`
+	const arrival, byTime = "backlogOrder: arrival,", "backlogOrder: time,"
+	for _, c := range []struct{ first, second, want string }{
+		{"", "", ""}, {arrival, "", "arrival"}, {"", arrival, "arrival"}, {arrival, byTime, "time"}, {byTime, arrival, "time"},
+	} {
+		file := t.TempDir() + "/module.yaml"
+		if err := os.WriteFile(file, fmt.Appendf(nil, text, c.first, c.second), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		m, err := module.Load([]string{file}, module.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		printed, err := json.Marshal(m.Documents())
+		if err != nil || m.Application.BacklogOrder != c.want || strings.Contains(string(printed), "arrival") {
+			t.Errorf("%+v: the order is %q, and the module prints as %s (%v)", c, m.Application.BacklogOrder, printed, err)
 		}
 	}
 }
