@@ -5,15 +5,19 @@ import gc
 import selectors
 import socket
 import sys
+import threading
 import time
 import weakref
 from collections.abc import Callable, Iterator
+from typing import Any
 
 import pytest
 from test_server import IdleClock, call, play, post, read
 
 import statefun_kafka as sf
+from statefun_kafka._serve import task_keeper
 from statefun_kafka._serve.server import Server
+from statefun_kafka._serve.task_keeper import THRESHOLD, keeper
 
 
 @pytest.fixture(autouse=True)
@@ -124,3 +128,145 @@ def test_an_idle_server_stops_collecting(monkeypatch: pytest.MonkeyPatch) -> Non
 def test_a_program_keeps_its_own_setting(monkeypatch: pytest.MonkeyPatch, choose: Callable[[], None]) -> None:
     choose()
     assert collections(monkeypatch, busy=2) == []
+
+
+class Background:
+    """Tasks that nothing refers to while they wait, as is so for one that reads a stream."""
+
+    def __init__(self) -> None:
+        self.answers: weakref.WeakSet[asyncio.Future[None]] = weakref.WeakSet()
+        self.ended = 0
+
+    async def wait(self) -> None:
+        answer = asyncio.get_running_loop().create_future()
+        self.answers.add(answer)
+        await answer
+        self.ended += 1
+
+    async def start(self, count: int = 1, make: Callable[..., Any] = asyncio.create_task) -> None:
+        for _ in range(count):
+            make(self.wait())
+        await asyncio.sleep(0)
+
+    async def finish(self) -> int:
+        for each in list(self.answers):
+            each.set_result(None)
+        await asyncio.sleep(0)
+        return self.ended
+
+
+class OwnTask(asyncio.Task[None]):
+    pass
+
+
+@pytest.mark.parametrize("make", [asyncio.create_task, OwnTask])
+def test_a_task_that_the_program_does_not_keep_survives_while_garbage_is_freed(make: Callable[..., Any]) -> None:
+    app, background, freed = sf.App("test"), Background(), asyncio.Event()
+
+    @app.function
+    async def talk(ctx: sf.Context, message: str) -> None:
+        document = Document()
+        weakref.finalize(document, freed.set)
+        await asyncio.sleep(0.5)
+        await background.start(make=make)
+        await asyncio.sleep(0.5)
+
+    async def run() -> int:
+        server = await serve_one_call(app)
+        await freed.wait()
+        await server.close()
+        return await background.finish()
+
+    assert play(run()) == 1
+
+
+@pytest.mark.parametrize("generations", [[0, 1, 2], [1], [2, 0, 1, 2]])
+def test_the_tasks_of_a_loop_in_another_thread_survive(generations: list[int]) -> None:
+    gc.set_threshold(THRESHOLD)
+    loop, background = asyncio.new_event_loop(), Background()
+    thread = threading.Thread(target=loop.run_forever)
+    thread.start()
+    try:
+        asyncio.run_coroutine_threadsafe(background.start(), loop).result()
+        for each in generations:
+            keeper.collect(each)
+        assert asyncio.run_coroutine_threadsafe(background.finish(), loop).result() == 1
+    finally:
+        loop.call_soon_threadsafe(loop.stop)
+        thread.join()
+        loop.close()
+
+
+@pytest.mark.parametrize("generation", [1, 2])
+def test_a_task_survives_the_older_collections_that_python_starts(generation: int) -> None:
+    gc.set_threshold(THRESHOLD)
+
+    async def run() -> int:
+        keeper.collect(0)
+        background = Background()
+        await background.start()
+        gc.collect(generation)
+        return await background.finish()
+
+    assert play(run()) == 1
+
+
+@pytest.mark.parametrize("generation", [0, 2])
+def test_a_task_that_has_ended_is_freed_with_its_result(generation: int) -> None:
+    gc.set_threshold(THRESHOLD)
+
+    async def work() -> list[object]:
+        return [asyncio.current_task()]
+
+    async def run() -> None:
+        keeper.collect(0)
+        task = weakref.ref(asyncio.create_task(work()))
+        await asyncio.sleep(0)
+        assert task() is not None
+        keeper.collect(generation)
+        assert task() is None
+
+    play(run())
+
+
+def test_the_tasks_of_a_dropped_loop_are_freed() -> None:
+    gc.set_threshold(THRESHOLD)
+    loop, background = asyncio.new_event_loop(), Background()
+    loop.run_until_complete(background.start())
+    keeper.collect(2)
+    loop.close()
+    assert not background.answers
+
+
+def test_tasks_that_wait_for_ever_do_not_pile_up(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(task_keeper, "THRESHOLD", 10)
+    monkeypatch.setattr(task_keeper, "has_own_plan", lambda: False)
+    gc.set_threshold(THRESHOLD)
+
+    async def run() -> list[int]:
+        keeper.collect(2)
+        background, counts = Background(), []
+        for _ in range(4):
+            await background.start(6)
+            keeper.collect(2)
+            counts.append(len(background.answers))
+        return counts
+
+    assert play(run()) == [6, 0, 6, 0]
+
+
+def test_a_young_collection_does_not_look_at_old_tasks(monkeypatch: pytest.MonkeyPatch) -> None:
+    gc.set_threshold(THRESHOLD)
+
+    async def run() -> list[object]:
+        background, seen = Background(), []
+        await background.start(100)
+        keeper.collect(2)
+        with monkeypatch.context() as patch:
+            patch.setattr(task_keeper, "_can_go_on", seen.append)
+            keeper.collect(0)
+            keeper.collect(1)
+        assert await background.finish() == 100
+        return seen
+
+    assert play(run()) == []

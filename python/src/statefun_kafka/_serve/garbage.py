@@ -8,13 +8,13 @@ import sys
 import time
 from collections.abc import Callable
 
-_THRESHOLD = 20_000
+from .task_keeper import OLDEST, THRESHOLD, has_own_plan, keeper
+
 _DEFAULTS = (700, 2000)  # of the first threshold, in the versions of Python
 
 # The pause between two collections of each generation, in seconds. What a function holds
 # over an await survives the young ones, so the old generation needs its turn too.
 _PAUSES = (0.02, 0.2, 1.0)
-_OLDEST = len(_PAUSES) - 1
 
 # A full collection looks at all that lives, so its pause is at least so many seconds for each
 # object. Its duration would be no measure, because that grows with the garbage too.
@@ -34,7 +34,7 @@ class Collector:
 
     def __init__(self, loop: asyncio.AbstractEventLoop, is_busy: Callable[[], object]) -> None:
         if gc.get_threshold()[0] in _DEFAULTS:
-            gc.set_threshold(_THRESHOLD)
+            gc.set_threshold(THRESHOLD)
         self._loop, self._is_busy = loop, is_busy
         self._due = [loop.time() + pause for pause in _PAUSES]
         self._timer: asyncio.TimerHandle | None = None
@@ -55,7 +55,7 @@ class Collector:
             self._timer.cancel()
 
     def _look(self) -> None:
-        if not gc.isenabled() or gc.get_threshold()[0] != _THRESHOLD:  # The program has its own plan.
+        if has_own_plan():
             self._is_idle = True
             return
         now = self._loop.time()
@@ -66,12 +66,12 @@ class Collector:
         self._has_calls = False
         if not self._is_idle:
             self._timer = self._loop.call_later(_PAUSES[0], self._look)
-        elif _OLDEST not in due:  # An idle server wakes once more, for what the calls have left.
-            self._timer = self._loop.call_at(self._due[_OLDEST], self._look)
+        elif OLDEST not in due:  # An idle server wakes once more, for what the calls have left.
+            self._timer = self._loop.call_at(self._due[OLDEST], self._look)
 
     def _collect(self, generation: int) -> None:
         took, pause = _timed_collection(generation), _PAUSES[generation]
-        if generation == _OLDEST:
+        if generation == OLDEST:
             pause = max(pause, sys.getallocatedblocks() * _PAUSE_PER_OBJECT)
             if took > pause * _MOST_SHARE:
                 # Only a collection without garbage tells what the living objects cost.
@@ -84,5 +84,5 @@ class Collector:
 def _timed_collection(generation: int) -> float:
     """The seconds of processor time, which a busy machine does not stretch."""
     began = time.thread_time()
-    gc.collect(generation)
+    keeper.collect(generation)
     return time.thread_time() - began
