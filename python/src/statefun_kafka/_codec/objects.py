@@ -43,6 +43,7 @@ class _Plan:
     twins: list[tuple[str, str, str]]  # a field, and two keys that spell it
     known: frozenset[str]  # keys that belong to fields
     complete: bool  # each field has a key
+    lacks_required: bool  # a field without a key has no default, and cannot be None
     builds: bool  # as the Record's, which is slower to look up
 
 
@@ -202,7 +203,8 @@ class Record(Shape):
         missing = [each for each in self.fields if each[0].attribute not in exact and each[0].attribute not in spelled]
         nulls = [field.keys[0] for field, shape in missing if field.required and shape.optional]
         known = frozenset([*(key for key in keys if key in self._exact), *spelled.values(), *(twin[2] for twin in twins)])
-        return _Plan(steps, dict.fromkeys(nulls if self.inner is not Mode.VALIDATOR else ()), twins, known, not missing, self.builds)
+        lacks = any(field.required and not shape.optional for field, shape in missing)
+        return _Plan(steps, dict.fromkeys(nulls if self.inner is not Mode.VALIDATOR else ()), twins, known, not missing, lacks, self.builds)
 
     def _step(self, key: str, name: str, field: Field, shape: Shape) -> _Step:
         if not field.none_by_default or type(None) in shape.same or shape.mode is Mode.VALIDATOR:

@@ -8,9 +8,8 @@ from __future__ import annotations
 
 import codecs
 import json
-import logging
 import re
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from decimal import Decimal
 from typing import Any
 
@@ -21,10 +20,9 @@ from .classes import MAP_IS_NO_VALUE, declares_map, is_model
 from .defaults import filler
 from .invalid import REFUSALS
 from .json_fields import settings
-from .objects import TYPE, Record, folded, named
+from .objects import TYPE, Record, named
 from .shapes import Broken, Mode, Scalar, Shape
 from .shortcuts import Read, shortcuts
-from .tags import tag_fields, tags_of
 from .unions import Choice
 
 # After so many messages in a row that had to be rewritten, the shortcuts are tried only for one in so many.
@@ -87,7 +85,7 @@ class Reader:
 
     def rewritten(self, data: bytes) -> Any:
         """The same message without a shortcut."""
-        message = self.shape.make(self.shape.fix(_parse(data), {}))
+        message = self.shape.make(self.shape.fix(parse(data), {}))
         return self._fill(message) if self._fill else message
 
 
@@ -100,7 +98,7 @@ def _holds_bytes(shape: Shape) -> bool:
 _exact = msgspec.json.Decoder(float_hook=Decimal).decode
 
 
-def _parse(data: bytes) -> Any:
+def parse(data: bytes) -> Any:
     """The value of JSON, with a Decimal for each number that has a fraction or an exponent."""
     try:
         return _exact(data)
@@ -145,20 +143,38 @@ def _checked(value: Any) -> Any:
 
 
 _FIRST_TYPE = re.compile(rb'\{"%b":"([^"\\]*)"' % TYPE.encode())
-_keys = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
+
+Keys = dict[str, msgspec.Raw]
+_keys = msgspec.json.Decoder(Keys).decode
+
+Choose = Callable[[bytes], Reader]
+"""Gives the reader for a record."""
 
 
-def of_topic(usual: Reader, others: Iterable[Reader], *, by_keys: bool) -> Read:
-    """Reads the records of a topic. They all come under the type name of one class, though their schema may be a union of several.
+def keys_of(data: bytes) -> Keys:
+    """The keys of a record with their unread values. What is no object has none."""
+    try:
+        return _keys(data)
+    except REFUSALS:
+        return {}
+
+
+def named_by_type(records: Iterable[Record], data: bytes) -> list[Record] | None:
+    """The classes that a record names with @type, or None if it does not begin with that key."""
+    match = _FIRST_TYPE.match(data)
+    return named(records, match[1].decode(errors="replace")) if match else None
+
+
+def class_chooser(usual: Reader, others: Iterable[Reader], *, by_keys: bool) -> Choose:
+    """Chooses the class of a topic's records. They all come under the type name of one class, though their schema may be a union.
 
     A record is of another class if it begins with that name as @type. With by_keys, which is for records with a schema, it is also of
     another class if it lacks fields of the usual class, and has all fields of that one alone.
     """
-    usual.warn_of_unfilled_objects()
     first = usual.shape
     readers = {each.shape: each for each in (usual, *others) if isinstance(each.shape, Record)}
-    if len(readers) < 2 or not isinstance(first, Record):
-        return usual.read
+    if not isinstance(first, Record):
+        return lambda data: usual
     rivals = [each for each in readers if by_keys and each is not first and each.fields]
 
     def fitting(data: bytes) -> list[Record]:
@@ -169,61 +185,19 @@ def of_topic(usual: Reader, others: Iterable[Reader], *, by_keys: bool) -> Read:
         except REFUSALS:
             return []
 
-    def read(data: bytes) -> Any:
-        match = _FIRST_TYPE.match(data)
-        found = named(readers, match[1].decode(errors="replace")) if match else fitting(data) if rivals else []
-        return (readers[found[0]] if len(found) == 1 else usual).read(data)
+    def choose(data: bytes) -> Reader:
+        found = named_by_type(readers, data)
+        if found is None and rivals:
+            found = fitting(data)
+        return readers[found[0]] if found and len(found) == 1 else usual
 
-    return read
-
-
-def by_schema_name(readers: Iterable[Reader]) -> dict[bytes, Read]:
-    """What reads a record in place of of_topic, if its schema has the name of exactly one class."""
-    records = {each.shape: each for each in readers if isinstance(each.shape, Record)}
-    found = {label: named(records, label) for each in records for label in each.labels}
-    return {label.encode(): _of_schema(classes[0], records) for label, classes in found.items() if len(classes) == 1}
+    return choose
 
 
-_READ_BY_KEYS = (
-    "a record lacks fields of %s, the class that its schema names, and is read as %s by its keys: "
-    "if that is wrong, give those fields defaults"
-)
-
-
-def _know_more(own: Record, classes: Iterable[Record], data: bytes) -> list[Record]:
-    """For a record that lacks fields of own: the classes that know the same of its keys and more, if possible with no field missing."""
-    keys = _keys(data)
-    plan = own.plan(keys)
-    found = [] if plan.complete else [each for each in classes if plan.known < each.plan(keys).known]
-    return [each for each in found if each.plan(keys).complete] or found
-
-
-def _of_schema(own: Record, readers: dict[Record, Reader]) -> Read:
-    """One schema may hold several classes, so a record that names another one by @type or by a tag is of that class."""
-    tags = {each: tags_of(each.cls) for each in readers}
-    rivals = {each: keys for each in readers if (keys := tag_fields([tags[own], tags[each]], least=2))}
-    warned: set[Record] = set()
-
-    def tagged(data: bytes) -> list[Record]:
-        value = _parse(data)
-        given = {folded(key): str(tag) for key, tag in value.items() if type(tag) in (str, int)} if type(value) is dict else {}
-        return [each for each, keys in rivals.items() if all(given.get(folded(key)) in tags[each][key] for key in keys)]
-
-    def read(data: bytes) -> Any:
-        match = _FIRST_TYPE.match(data)
-        found = (match and named(readers, match[1].decode(errors="replace"))) or (tagged(data) if rivals else [])
-        if len(found) == 1:
-            return readers[found[0]].read(data)
-        try:
-            return readers[own].read(data)
-        except REFUSALS:
-            if len(found := _know_more(own, readers, data)) != 1:
-                raise
-        other = found[0]
-        message = readers[other].read(data)
-        if other not in warned:
-            warned.add(other)
-            logging.getLogger("statefun_kafka").warning(_READ_BY_KEYS, own.cls.__name__, other.cls.__name__)
-        return message
-
-    return read
+def of_topic(usual: Reader, others: Collection[Reader], *, by_keys: bool) -> Read:
+    """Reads the records of a topic, each as the class that class_chooser gives."""
+    usual.warn_of_unfilled_objects()
+    if not any(each is not usual and isinstance(each.shape, Record) for each in others):
+        return usual.read
+    choose = class_chooser(usual, others, by_keys=by_keys)
+    return lambda data: choose(data).read(data)
