@@ -4,11 +4,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/statefun-kafka/statefun-kafka/statefun/internal/declared"
 	"github.com/statefun-kafka/statefun-kafka/statefun/internal/lenient"
 )
 
@@ -28,14 +30,22 @@ type Type[T any] struct {
 }
 
 // NewType makes a type with an encoding of its own.
-func NewType[T any](name TypeName, codec Codec[T]) Type[T] { return Type[T]{name: name, codec: codec} }
+func NewType[T any](name TypeName, codec Codec[T]) Type[T] {
+	warnOfTypeName(name)
+	return Type[T]{name: name, codec: codec}
+}
 
 // JSON makes a type whose values travel as JSON, as package encoding/json writes and reads it.
 //
 // A message may also be spelled as other programs spell it, wherever that has one meaning: orderId for the field order_id or OrderID,
 // "1200" and 1200.0 for an integer, "NaN" for a float, a date for a [time.Time], "1.5s" for a [time.Duration]. A number that would have
 // to be rounded makes the message invalid. In a value of type any, such a number is a [json.Number]. The page docs/reference/json.md has all rules.
-func JSON[T any](name TypeName) Type[T] { return NewType[T](name, jsonCodec[T]{}) }
+//
+// A [Handler] warns of each field that JSON would lose, such as an unexported one without `json:"-"`.
+func JSON[T any](name TypeName) Type[T] {
+	declared.JSON(string(name), reflect.TypeFor[T]())
+	return NewType[T](name, jsonCodec[T]{})
+}
 
 // Protobuf makes the type of a protobuf message, under the name that the SDKs of all languages give it:
 // type.googleapis.com/ and the message's full name. T is the pointer type, as in Protobuf[*pb.Order]().

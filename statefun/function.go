@@ -3,6 +3,7 @@ package statefun
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 )
@@ -33,7 +34,7 @@ func (f *Function) check() error {
 		faults = append(faults, errors.New("Invoke is nil"))
 	}
 	for i, s := range f.States {
-		if s == nil {
+		if isNilState(s) {
 			faults = append(faults, fmt.Errorf("state %d is nil", i))
 			continue
 		}
@@ -44,7 +45,7 @@ func (f *Function) check() error {
 		if err := spec.check(); err != nil {
 			faults = append(faults, err)
 		}
-		again := func(other State) bool { return other != nil && other.spec().name == spec.name }
+		again := func(other State) bool { return !isNilState(other) && other.spec().name == spec.name }
 		if slices.IndexFunc(f.States, again) < i {
 			faults = append(faults, fmt.Errorf("state %q is declared twice", spec.name))
 		}
@@ -55,15 +56,29 @@ func (f *Function) check() error {
 	return nil
 }
 
+// isNilState is also true for a variable of the type *ValueSpec or *MapSpec that was never set.
+func isNilState(s State) bool {
+	v := reflect.ValueOf(s)
+	return s == nil || v.Kind() == reflect.Pointer && v.IsNil()
+}
+
 // A Case is a branch of [ByType], made by [On] or [Otherwise].
 type Case struct {
 	typename TypeName // empty for all that no other case takes
 	invoke   func(*Context, Message) error
+	fault    string // why the case cannot work, as the end of a sentence
 }
 
 // On is the case of one type of message.
 func On[T any](t Type[T], invoke func(ctx *Context, value T) error) Case {
-	return Case{typename: t.name, invoke: func(ctx *Context, m Message) error {
+	var fault string
+	switch {
+	case t.codec == nil || t.name == "":
+		fault = "has a type without a name or a codec: make the type before the case, as with JSON"
+	case invoke == nil:
+		fault = noFunction
+	}
+	return Case{typename: t.name, fault: fault, invoke: func(ctx *Context, m Message) error {
 		value, err := t.From(m)
 		if err != nil {
 			return err
@@ -78,6 +93,7 @@ func Otherwise(invoke func(ctx *Context, m Message) error) Case { return Case{in
 // ByType makes an Invoke that calls the first case for the type of the message. A message of another type is invalid:
 // see [InvalidMessageError].
 func ByType(cases ...Case) func(ctx *Context, m Message) error {
+	warnOfCases(cases)
 	known := make([]string, 0, len(cases))
 	for _, c := range cases {
 		if c.typename != "" {

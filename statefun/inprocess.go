@@ -9,7 +9,11 @@ import (
 )
 
 func init() {
-	inprocess.Of = func(handler any) inprocess.Function { return handler.(*Handler).invokeInProcess }
+	inprocess.Of = func(handler any) inprocess.Function {
+		h := handler.(*Handler)
+		h.warnOfDeclarations()
+		return h.invokeInProcess
+	}
 }
 
 // invokeInProcess is Invoke for a worker in this process, as inprocess.Function describes it.

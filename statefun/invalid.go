@@ -58,14 +58,22 @@ func oneLine(text string, limit int) string {
 	return line.String()
 }
 
-// asInvalid returns the InvalidMessageError in the chain of err, or nil.
+// asInvalid returns the InvalidMessageError in the chain of err, or nil. An error of a codec
+// with a nil pointer in it blames no message.
 func asInvalid(err error) *InvalidMessageError {
+	if findError(err, isNilPointer) != nil {
+		return nil
+	}
 	invalid, _ := errors.AsType[*InvalidMessageError](err)
 	return invalid
 }
 
 // isPassing reports whether an error of a codec says that it could not do its work now, so that the same message may be read later.
+// That is so for a nil pointer too, once the codec is corrected.
 func isPassing(err error) bool {
+	if findError(err, isNilPointer) != nil {
+		return true
+	}
 	_, busy := errors.AsType[*BusyError](err)
 	_, network := errors.AsType[*net.OpError](err)
 	failed, request := errors.AsType[*url.Error](err)
@@ -76,6 +84,7 @@ func isPassing(err error) bool {
 // notInvalid hides an InvalidMessageError in the chain of err. A codec may return one for a state or for a value that is sent, and the
 // runtime must not drop the message of the call for that.
 func notInvalid(err error) error {
+	err = withoutNilPointers(err)
 	if asInvalid(err) == nil {
 		return err
 	}

@@ -17,7 +17,7 @@ import (
 //
 // A read of entries that have not come with the call returns [ErrStateNotSent]. The call then has no
 // effect, and is repeated with these entries. So read before you do anything outside the runtime.
-// Functions of package embedded read directly. One message may read 4 MiB, and ask 100 times.
+// Functions of package embedded read directly. One message may read 4 MiB, and ask 1,000 times.
 type MapSpec[K comparable, V any] struct {
 	state stateSpec
 	keys  keytype.Type[K]
@@ -29,6 +29,7 @@ type mapDetails struct {
 	viewType, changesType string
 	fault                 error                                   // of the declaration
 	prefetch              func(*Context, Message, *mapstate.Read) // adds what a message will read; may be nil
+	nilPrefetch           bool                                    // WithPrefetch was given nil
 }
 
 // An Entry is a key of a map with its value.

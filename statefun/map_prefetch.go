@@ -20,6 +20,7 @@ import (
 func (m *MapSpec[K, V]) WithPrefetch(reads func(ctx *Context, m Message) ([]K, []Range)) State {
 	declared, details := *m, *m.state.asMap
 	declared.state.asMap = &details
+	details.nilPrefetch = reads == nil
 	// A key or range that is refused here fails its own message, when the function reads it.
 	details.prefetch = func(ctx *Context, message Message, read *mapstate.Read) {
 		keys, ranges := reads(ctx, message)

@@ -119,7 +119,7 @@ func (m Message) invalid(cause error) error {
 	case m.restored:
 		return notInvalid(cause)
 	case asInvalid(cause) != nil || isPassing(cause):
-		return cause
+		return withoutNilPointers(cause)
 	}
 	return &InvalidMessageError{Err: cause}
 }

@@ -39,6 +39,7 @@ func Serve(ctx context.Context, addr string, functions ...Function) error {
 // is an error. The runtime repeats what was cut off. Serve closes the listener.
 func (h *Handler) Serve(ctx context.Context, l net.Listener) error {
 	h.logger().Info("functions are served", "listening", l.Addr().String(), "functions", h.types())
+	h.warnOfDeclarations()
 	server := &http.Server{Handler: h, ReadHeaderTimeout: headerTimeout, ErrorLog: slog.NewLogLogger(h.logger().Handler(), slog.LevelWarn)}
 	ended := make(chan error, 1)
 	go func() { ended <- server.Serve(l) }()

@@ -3,6 +3,7 @@ package statefun
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"time"
 	"unicode"
 
@@ -43,6 +44,9 @@ func Value[T Simple](name string, expiration ...Expiration) *ValueSpec[T] {
 // later means another name for the state.
 func ValueOf[T any](name string, t Type[T], expiration ...Expiration) *ValueSpec[T] {
 	v := &ValueSpec[T]{typ: t, state: stateSpec{name: name, typename: t.name, noCodec: t.codec == nil}}
+	if _, is := t.codec.(jsonCodec[T]); is {
+		v.state.json = reflect.TypeFor[T]()
+	}
 	v.state.expirations = len(expiration)
 	if len(expiration) > 0 {
 		v.state.expiration = expiration[0]
@@ -121,7 +125,8 @@ type stateSpec struct {
 	expiration  Expiration
 	expirations int
 	noCodec     bool
-	asMap       *mapDetails // nil for a value
+	json        reflect.Type // of the values; nil unless they are stored as JSON
+	asMap       *mapDetails  // nil for a value
 }
 
 // check refuses what a runtime would refuse later, or take for something else.

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"reflect"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/statefun/internal/roundtrip"
 )
 
 // Windows describes a function that adds up the messages of each instance by their times. M is the
@@ -17,8 +19,10 @@ import (
 // message of a window sets a timer for the rest of that window and the grace. So a window closes
 // although no further message comes, and old messages get the rest of their window to arrive.
 //
-// A large value is slower if it has its own MarshalJSON or a field with `json:"-"`, or if the program
-// wraps Invoke: it is then stored after each message.
+// Add gets the value as JSON would return it, however the messages are batched: no two fields share
+// memory. A large value is slower if it must be stored after each message for that. This is so if it
+// has its own encoding, a field with `json:"-"`, or pointers, slices or maps inside a slice, array or
+// map, and if the program wraps Invoke.
 //
 // All durations are whole milliseconds. The function needs the feature map-state.
 type Windows[M, V any] struct {
@@ -41,7 +45,8 @@ type Windows[M, V any] struct {
 	// Early asks for results of an open window: so long after a change, and so at most once in that
 	// time. With 0, there are none.
 	Early time.Duration
-	// Add adds a message to the value of a window. It must not change the message.
+	// Add adds a message to the value of a window. It must not change the message, nor keep a part
+	// of the value. Like any function, it may be called again for a message.
 	Add func(value *V, message M) error
 	// Result is called with each result. The answers to its requests are dropped, and the failed ones
 	// logged. The replies of functions of the same [Handler] are dropped too, unless they have the
@@ -83,11 +88,11 @@ func (w Windows[M, V]) Function(name TypeName) Function {
 	if err := cmp.Or(w.checkDurations(), w.checkCode()); err != nil {
 		return Function{Type: name, States: []State{refusal{recentWindows, err}}, Invoke: func(*Context, Message) error { return err }}
 	}
-	f := &windowFunction[M, V]{Windows: w, mayChange: mayChange(reflect.TypeFor[V]())}
+	f := &windowFunction[M, V]{Windows: w, roundTrip: roundtrip.PlanOf(reflect.TypeFor[V]())}
 	invoke := f.invoke
 	f.code = reflect.ValueOf(invoke).Pointer()
 	f.store = newWindowStore(w.Keep, w.overlap(), f.keysOf)
-	recent := windowMark{recentWindows, w.Message.name}
+	recent := windowMark{recentWindows, w.Message.name, reflect.TypeFor[V]()}
 	return Function{Type: name, States: []State{recent, openWindows, f.store.closed}, Invoke: invoke}
 }
 
@@ -95,6 +100,7 @@ func (w Windows[M, V]) Function(name TypeName) Function {
 type windowMark struct {
 	State
 	takes TypeName
+	value reflect.Type
 }
 
 // A refusal takes a wrong declaration to Function.check. A private field of Function would break

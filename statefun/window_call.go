@@ -10,6 +10,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/statefun/internal/lenient"
+	"github.com/statefun-kafka/statefun-kafka/statefun/internal/roundtrip"
 )
 
 // A windowFunction handles the messages and the timers of Windows whose settings are complete.
@@ -18,8 +19,8 @@ type windowFunction[M, V any] struct {
 	store      *windowStore
 	namedReply sync.Once
 	namedEarly sync.Once
-	code       uintptr // of the Invoke that Windows.Function returns
-	mayChange  bool    // V may not come back from JSON as it was
+	code       uintptr         // of the Invoke that Windows.Function returns
+	roundTrip  *roundtrip.Plan // nil if V must be stored after each message
 }
 
 const (
@@ -79,11 +80,11 @@ func (f *windowFunction[M, V]) invoke(ctx *Context, m Message) error {
 			e.Early = true
 			ctx.SendAfter(f.Early, ctx.Self(), windowTimerType.Of(windowTimer{windowKey: key, Revision: e.Revision}))
 		}
-		if err := f.add(windows, e, message); err != nil {
+		if err := f.add(windows, e, message, m); err != nil {
 			return err
 		}
 	}
-	return f.release(ctx, windows)
+	return f.release(ctx, windows, keys)
 }
 
 // begin opens a window. A closed one keeps its part, or readers would count it under two names.
@@ -92,7 +93,7 @@ func (f *windowFunction[M, V]) begin(ctx *Context, windows *heldWindows[V], key 
 	if _, wasClosed := windows.fromClosed[key]; wasClosed || !f.Parts {
 		return e, nil
 	}
-	e.Part = ctx.MessageID()
+	e.Part = ctx.identity().id
 	if e.Part == "" {
 		return nil, errNoID
 	}
@@ -159,7 +160,7 @@ func (f *windowFunction[M, V]) read(ctx *Context, m Message) (message M, millis 
 		at, known = ctx.MessageTime()
 	}
 	switch {
-	case !known && ctx.MessageID() == "":
+	case !known && ctx.identity().id == "":
 		return message, 0, errNoHeaders
 	case !known: // The clock would choose a wrong window.
 		err = errNoTimestamp

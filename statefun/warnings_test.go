@@ -1,0 +1,181 @@
+package statefun_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/inprocess"
+	"github.com/statefun-kafka/statefun-kafka/statefun"
+	"github.com/statefun-kafka/statefun-kafka/statefun/internal/declared"
+	"github.com/statefun-kafka/statefun-kafka/statefun/statefuntest"
+)
+
+func mustContain(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if strings.Count(text, part) != 1 {
+			t.Errorf("want %q once in:\n%s", part, text)
+		}
+	}
+}
+
+// A testLog is a test that keeps its log.
+type testLog struct {
+	*testing.T
+	text string
+}
+
+func (l *testLog) Logf(format string, args ...any) { l.text += fmt.Sprintf(format, args...) + "\n" }
+
+// newTestLog drops the warnings that the declarations of other tests have left.
+func newTestLog(t *testing.T) *testLog {
+	declared.Take()
+	return &testLog{T: t}
+}
+
+type lowerCase struct{ cents int }
+
+func TestEachWayToRunAFunctionNamesALostFieldOnce(t *testing.T) {
+	state := statefun.ValueOf("account", statefun.JSON[lowerCase]("t/Account"))
+	invoke := func(ctx *statefun.Context, _ statefun.Message) error {
+		state.Set(ctx, lowerCase{cents: 5})
+		return nil
+	}
+	const want = "function example/f: JSON loses the field cents of statefun_test.lowerCase"
+	for name, start := range map[string]func(*statefun.Handler){
+		"embedded": func(h *statefun.Handler) { inprocess.Of(h) },
+		"own server": func(h *statefun.Handler) {
+			h.Invoke(t.Context(), oneMessage(t))
+			h.Invoke(t.Context(), oneMessage(t))
+		},
+		"Serve": func(h *statefun.Handler) {
+			l, err := net.Listen("tcp", "127.0.0.1:0")
+			if err != nil {
+				t.Fatal(err)
+			}
+			ended, cancel := context.WithCancel(t.Context())
+			cancel()
+			h.Serve(ended, l)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var lines bytes.Buffer
+			h := handler(t, invoke, state)
+			h.Logger, h.Timeout = slog.New(slog.NewTextHandler(&lines, nil)), 30
+			start(h)
+			mustContain(t, lines.String(), want, "Handler.Timeout is only 30ns: give it a unit, as in 30 * time.Second")
+		})
+	}
+	for _, states := range [][]statefun.State{{state}, nil} {
+		log := newTestLog(t)
+		h := statefuntest.New(log, statefun.Function{Type: "example/f", States: states, Invoke: invoke})
+		h.Send(statefun.TypeName("example/f").At("a"), statefun.Bool.Of(true))
+		mustContain(t, log.text, want)
+	}
+}
+
+func TestAWrongDeclarationIsNamedAtTheStart(t *testing.T) {
+	take := func(*statefun.Context, string) error { return nil }
+	byType := func(cases ...statefun.Case) statefun.Function {
+		return statefun.Function{Type: "t/f", Invoke: statefun.ByType(cases...)}
+	}
+	with := func(s statefun.State) statefun.Function {
+		return statefun.Function{Type: "t/f", States: []statefun.State{s}, Invoke: nothing}
+	}
+	for want, declare := range map[string]func() statefun.Function{
+		"JSON loses the field cents": func() statefun.Function {
+			return with(statefun.MapOf("m", statefun.JSON[[]lowerCase]("t/Accounts")))
+		},
+		"which has keys of the type float64": func() statefun.Function {
+			return tipWindows(func(*map[float64]int, hourlyTips) error { return nil })
+		},
+		"WithPrefetch of the map m has no function": func() statefun.Function { return with(statefun.MapOf("m", statefun.Int64).WithPrefetch(nil)) },
+		"a * is a wildcard only if":                 func() statefun.Function { return statefun.Function{Type: "t/order-*", Invoke: nothing} },
+		"ByType has no cases":                       func() statefun.Function { return byType() },
+		"case 2 of ByType, for t/A, is never called, because case 1": func() statefun.Function {
+			return byType(statefun.On(statefun.Text("t/A"), take), statefun.On(statefun.Text("t/A"), take))
+		},
+		"case 2 of ByType, for all other types, is never called": func() statefun.Function {
+			return byType(statefun.Otherwise(nothing), statefun.Otherwise(nothing))
+		},
+		"for t/A, has no function":             func() statefun.Function { return byType(statefun.On(statefun.Text("t/A"), nil)) },
+		"for all other types, has no function": func() statefun.Function { return byType(statefun.Otherwise(nil)) },
+		"has a type without a name or a codec": func() statefun.Function { return byType(statefun.On(statefun.Type[string]{}, take)) },
+	} {
+		log := newTestLog(t)
+		statefuntest.New(log, declare())
+		mustContain(t, log.text, want, "warning")
+	}
+	log := newTestLog(t)
+	statefuntest.New(log, byType(statefun.On(statefun.String, take), statefun.Otherwise(nothing)), tipWindows(mergeTips),
+		statefun.Function{Type: "t/*", Invoke: nothing, States: []statefun.State{statefun.ValueOf("due", statefun.JSON[time.Time]("t/Date"))}})
+	if log.text != "" {
+		t.Errorf("right declarations got warnings:\n%s", log.text)
+	}
+}
+
+func TestAStateVariableThatWasNeverSetIsRefused(t *testing.T) {
+	var visits *statefun.ValueSpec[int64]
+	_, err := statefun.NewHandler(statefun.Function{Type: "t/f", Invoke: nothing, States: []statefun.State{visits, statefun.Value[bool]("b")}})
+	mustContain(t, fmt.Sprint(err), "state 0 is nil")
+}
+
+func TestTheFirstEmptyMessageIDIsLogged(t *testing.T) {
+	log := newTestLog(t)
+	f := statefun.Function{Type: "t/f", Invoke: func(ctx *statefun.Context, _ statefun.Message) error {
+		ctx.MessageID()
+		return nil
+	}}
+	batches := statefun.Batches[bool]{Message: statefun.Bool, Handle: func(ctx *statefun.Context, _ []statefun.Record[bool]) error {
+		ctx.MessageID()
+		return nil
+	}}.Function("t/batches")
+	h, yes := statefuntest.New(log, f, batches), statefun.Bool.Of(true)
+	h.Send(f.Type.At("a"), statefuntest.Forwarded(yes, statefun.Origin{Topic: "in"}))
+	if log.text != "" {
+		t.Errorf("a message with an id got a warning: %s", log.text)
+	}
+	h.Produce(batches.Type, "in", yes)
+	h.SendAll(f.Type.At("a"), yes, yes)
+	mustContain(t, log.text, "forwardHeaders: true", "MessageID is empty in a batch")
+}
+
+func TestADateFromNowComesBackAsTheTimeOfItsMessage(t *testing.T) {
+	var due, arrived time.Time
+	f := statefun.Function{Type: "t/f", Invoke: func(ctx *statefun.Context, m statefun.Message) error {
+		if statefun.Bool.Is(m) {
+			arrived, _ = ctx.MessageTime()
+			return nil
+		}
+		due = ctx.Now().Add(time.Second)
+		ctx.SendAt(due, ctx.Self(), statefun.Bool.Of(true))
+		return nil
+	}}
+	start := time.Unix(1e9, 1_999_999)
+	h := statefuntest.NewWith(t, []statefun.Function{f}, statefuntest.StartAt(start))
+	h.Send(f.Type.At("a"), statefun.String.Of("go"))
+	h.Advance(time.Second)
+	if !arrived.Equal(due) || !h.Now().Equal(due) {
+		t.Errorf("the timer for %v has the time %v, and the clock shows %v", due, arrived, h.Now())
+	}
+	served := handler(t, f.Invoke)
+	served.Clock = func() time.Time { return start }
+	if _, err := served.Invoke(t.Context(), oneMessage(t)); err != nil || !due.Equal(time.Unix(1e9+1, 1e6)) {
+		t.Errorf("a Handler gave the date %v and the error %v", due, err)
+	}
+}
+
+func TestAValueForAKafkaEgressGetsAdvice(t *testing.T) {
+	f := statefun.Function{Type: "t/f", Invoke: func(ctx *statefun.Context, m statefun.Message) error {
+		ctx.Egress("t/out", m.TypedValue())
+		return nil
+	}}
+	h := statefuntest.NewWith(t, []statefun.Function{f}, statefuntest.Deployed(statefuntest.Deployment{Egresses: []statefun.TypeName{"t/out"}}))
+	mustContain(t, fmt.Sprint(h.Try(f.Type.At("a"), statefun.Bool.Of(true))), "statefun.KafkaRecord")
+}
