@@ -50,6 +50,7 @@ var (
 // records, and not only for the fresh ones, or a repeated call loses them. The name of the function
 // identifies what was written, so under a new name it writes again.
 //
+// On PostgreSQL, Once fails if another transaction keeps the partition's lock for three seconds.
 // SQLite has one writer at a time: give it a busy timeout, or call db.SetMaxOpenConns(1).
 func Once[T any](ctx *Context, db *sql.DB, records []Record[T], write func(tx Tx, fresh []Record[T]) error) error {
 	b, places, err := takeBatch(ctx, records)

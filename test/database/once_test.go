@@ -35,6 +35,37 @@ type lab struct {
 	db     *sql.DB
 	driver string
 	log    *slog.Logger
+	url    string
+}
+
+func open(t *testing.T, driver, url string) lab {
+	t.Helper()
+	db, err := sql.Open(driver, url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { db.Close() })
+	return lab{T: t, db: db, driver: driver, url: url}
+}
+
+// newLab removes what earlier tests have left in the database.
+func newLab(t *testing.T, driver, url string) lab {
+	t.Helper()
+	l := open(t, driver, url)
+	l.exec(`DROP TABLE IF EXISTS statefun_written; DROP TABLE IF EXISTS numbers; DROP TABLE IF EXISTS tree;
+		CREATE TABLE numbers (n bigint CHECK (n >= 0));
+		CREATE TABLE tree (id int PRIMARY KEY, parent int REFERENCES tree DEFERRABLE INITIALLY DEFERRED)`)
+	return l
+}
+
+// other has its own connections to the same database.
+func (l lab) other() lab { return open(l.T, l.driver, l.url) }
+
+func (l lab) exec(statements string) {
+	l.Helper()
+	if _, err := l.db.Exec(statements); err != nil {
+		l.Fatal(err)
+	}
 }
 
 func TestOnce(t *testing.T) {
@@ -43,27 +74,19 @@ func TestOnce(t *testing.T) {
 		"pgx": postgres, "postgres": postgres,
 		"sqlite": filepath.Join(t.TempDir(), "db") + "?_pragma=busy_timeout(60000)&_pragma=foreign_keys(1)&_pragma=synchronous(0)",
 	} {
-		db, err := sql.Open(driver, url)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer db.Close()
 		tests := map[string]func(lab){
 			"kit": cutsAndRepeats, "ranges": gapsReplaysAndEpochs, "side by side": sideBySide, "rehearsal": rehearsal,
 			"savepoint": savepoint, "again": usedAgain, "invalid": invalid, "bulk": bulk, "left open": leftOpen,
+			"other names": otherNames, "other topics": otherTopics, "names side by side": namesSideBySide,
 		}
 		for name, habit := range badHabits() {
 			tests[name] = func(l lab) { writesNothing(l, habit) }
 		}
 		for name, test := range tests {
 			t.Run(driver+"/"+name, func(t *testing.T) {
-				if _, err := db.Exec(`DROP TABLE IF EXISTS statefun_written; DROP TABLE IF EXISTS numbers; DROP TABLE IF EXISTS tree;
-					CREATE TABLE numbers (n bigint CHECK (n >= 0));
-					CREATE TABLE tree (id int PRIMARY KEY, parent int REFERENCES tree DEFERRABLE INITIALLY DEFERRED)`); err != nil {
-					t.Fatal(err)
-				}
-				test(lab{T: t, db: db, driver: driver})
-				if used := db.Stats().InUse; used > 0 {
+				l := newLab(t, driver, url)
+				test(l)
+				if used := l.db.Stats().InUse; used > 0 {
 					t.Errorf("%d connections are still in use", used)
 				}
 			})
@@ -98,16 +121,16 @@ func functionOf(h handle) statefun.Function {
 // A place stands for a record whose value is its offset, and 100 for each epoch.
 type place struct{ offset, gap, epoch int64 }
 
-func request(places ...place) *http.Request { return requestWith(nil, places...) }
+func request(places ...place) *http.Request { return requestFrom("source", "id", nil, places...) }
 
-func requestWith(states []protocol.StateValue, places ...place) *http.Request {
+func requestFrom(name, topicID string, states []protocol.StateValue, places ...place) *http.Request {
 	header := func(key string, value any) statefun.Header {
 		return statefun.Header{Key: key, Value: fmt.Append(nil, value)}
 	}
 	var invocations [][]byte
 	for _, p := range places {
 		argument, _ := statefuntest.Forwarded(statefun.Int64.Of(p.offset+100*p.epoch), statefun.Origin{Topic: "in", Partition: 7, Offset: p.offset}).WithHeaders(
-			header(protocol.SourceKey, "source"), header(protocol.TopicIDKey, "id"), header(protocol.LeaderEpochKey, p.epoch), header(protocol.GapKey, p.gap),
+			header(protocol.SourceKey, name), header(protocol.TopicIDKey, topicID), header(protocol.LeaderEpochKey, p.epoch), header(protocol.GapKey, p.gap),
 		).AppendBinary(nil)
 		invocations = append(invocations, protocol.AppendInvocation(nil, nil, argument))
 	}
@@ -117,7 +140,7 @@ func requestWith(states []protocol.StateValue, places ...place) *http.Request {
 
 func firstTwo() *http.Request { return request(place{offset: 0}, place{offset: 1}) }
 
-func (l lab) call(h handle, r *http.Request, status int) {
+func (l lab) call(h handle, r *http.Request, status int) (body string) {
 	l.Helper()
 	handler, _ := statefun.NewHandler(functionOf(h))
 	handler.Logger = l.log
@@ -125,6 +148,7 @@ func (l lab) call(h handle, r *http.Request, status int) {
 	if handler.ServeHTTP(answer, r); answer.Code != status {
 		l.Errorf("the status is %d, not %d: %s", answer.Code, status, answer.Body)
 	}
+	return answer.Body.String()
 }
 
 func (l lab) finds(query, want string) {
@@ -255,7 +279,7 @@ func rehearsal(l lab) {
 	l.call(func(ctx *statefun.Context, records numbers) error {
 		return l.store(ctx.WithContext(context.Background()), records)
 	}, r, 200)
-	l.call(l.store, requestWith([]protocol.StateValue{{Name: protocol.RehearsalState}}, place{offset: 0}), 200) // A proxy has dropped the header.
+	l.call(l.store, requestFrom("source", "id", []protocol.StateValue{{Name: protocol.RehearsalState}}, place{offset: 0}), 200) // A proxy has dropped the header.
 	l.has("")
 	l.call(l.store, firstTwo(), 200)
 	l.has("0 1")

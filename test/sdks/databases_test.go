@@ -2,9 +2,12 @@ package sdks
 
 import (
 	"fmt"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/debian"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 )
 
 func TestPythonsOnceNeitherLosesNorDoublesARow(t *testing.T) {
@@ -13,5 +16,11 @@ func TestPythonsOnceNeitherLosesNorDoublesARow(t *testing.T) {
 	}
 	t.Parallel()
 	port := fmt.Sprint("DATABASE_PORT=", debian.RunPostgres(t).Port)
-	outputOf(t, withLibraries(t, port, "-m", "pytest", "-q", "-p", "no:cacheprovider", "databases"))
+	var released []string
+	for _, release := range process.ReleasesSince(process.EighthRelease) {
+		released = append(released, filepath.Join(process.Unpack(t, "../..", release, "python/src"), "python", "src"))
+	}
+	cmd := withLibraries(t, port, "-m", "pytest", "-q", "-p", "no:cacheprovider", "databases")
+	cmd.Env = append(cmd.Env, "RELEASED_SDKS="+strings.Join(released, string(filepath.ListSeparator)))
+	outputOf(t, cmd)
 }

@@ -13,7 +13,7 @@ import (
 	"strings"
 )
 
-// A Source is a partition as one function reads it. Topic includes the cluster.
+// A Source is a partition as one function reads it. Topic is the worker's name for the topic.
 type Source struct {
 	Function, Topic, TopicID string
 	Partition                int32
@@ -39,14 +39,6 @@ const (
     function_name text NOT NULL, topic text NOT NULL, topic_id text NOT NULL, topic_partition integer NOT NULL,
     leader_epoch integer NOT NULL, start_offset bigint NOT NULL, stop_offset bigint NOT NULL,
     PRIMARY KEY (` + primaryKey + `))`
-
-	// IF NOT EXISTS alone races, and needs the right to create even if the table exists.
-	createInPostgres = `DO $$ BEGIN IF to_regclass('statefun_written') IS NULL THEN
-    PERFORM pg_advisory_xact_lock(hashtext('statefun_written')); ` + createTable + `; END IF; END $$`
-	// A commit has to run the query of a held cursor, and this one fails. A rollback removes the
-	// cursor. So the server confirms what the guard concludes from the text of statements.
-	forbidCommit = "DECLARE statefun_once CURSOR WITH HOLD FOR SELECT current_setting('Once commits when its function ends: do not commit in it')"
-	allowCommit  = "CLOSE statefun_once"
 )
 
 // A session runs statements in the transaction.
@@ -76,24 +68,9 @@ func Write(ctx context.Context, db *sql.DB, b Batch, write Writer) error {
 		return fmt.Errorf("Once takes PostgreSQL or SQLite, and this is %q: write without it, and deduplicate by partition and offset", version)
 	}
 	if second := conn.QueryRowContext(ctx, "SELECT sqlite_version()").Scan(&version); second != nil {
-		return fmt.Errorf("ask whether it is PostgreSQL or SQLite: %w", errors.Join(err, second))
+		return fmt.Errorf("the database does not answer, or is neither PostgreSQL nor SQLite: %w", errors.Join(err, second))
 	}
 	return b.toSQLite(ctx, conn, write)
-}
-
-func (b *Batch) toPostgres(ctx context.Context, conn *sql.Conn, write Writer) error {
-	tx, err := conn.BeginTx(ctx, nil)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = tx.Rollback() }()
-	if err := b.fill(ctx, &guard{session: tx, dialect: postgres}, forbidCommit+";"+createInPostgres, write); err != nil {
-		return err
-	}
-	if _, err := tx.ExecContext(ctx, allowCommit); err != nil || b.Rehearsed {
-		return err
-	}
-	return tx.Commit()
 }
 
 // toSQLite uses no sql.Tx. Its plain BEGIN would not wait for other writers, and after a failed
@@ -103,21 +80,42 @@ func (b *Batch) toSQLite(ctx context.Context, conn *sql.Conn, write Writer) erro
 	if _, err := conn.ExecContext(ctx, "BEGIN IMMEDIATE"); err != nil {
 		return err
 	}
-	if err := b.fill(ctx, &guard{session: conn, dialect: sqlite}, createTable, write); err != nil || b.Rehearsed {
+	missing, err := b.prepare(ctx, conn, createTable)
+	if err != nil {
 		return err
 	}
-	_, err := conn.ExecContext(ctx, "COMMIT")
+	g := &guard{session: conn, dialect: sqlite}
+	if err := g.lend(func(tx Tx) error { return write(tx, missing) }); err != nil || b.Rehearsed {
+		return err
+	}
+	_, err = conn.ExecContext(ctx, "COMMIT")
 	return err
 }
 
-// fill puts the ranges and the program's rows into the transaction.
-func (b *Batch) fill(ctx context.Context, g *guard, setUp string, write Writer) error {
-	if _, err := g.session.ExecContext(ctx, setUp); err != nil {
-		return fmt.Errorf("find or create the table statefun_written: %w", err)
+// prepare puts the ranges into the transaction, and returns the indexes of the missing records.
+func (b *Batch) prepare(ctx context.Context, s session, setUp string) (missing []int, err error) {
+	if _, err := s.ExecContext(ctx, setUp); err != nil {
+		return nil, fmt.Errorf("find or create the table statefun_written: %w", err)
 	}
-	missing, err := b.claim(ctx, g.session)
+	if missing, err = b.claim(ctx, s); err != nil {
+		return nil, fmt.Errorf("update the table statefun_written: %w", err)
+	}
+	return missing, nil
+}
+
+// column returns the only column of a query.
+func column(ctx context.Context, s session, query string, arguments ...any) (values []string, err error) {
+	rows, err := s.QueryContext(ctx, query, arguments...)
 	if err != nil {
-		return fmt.Errorf("update the table statefun_written: %w", err)
+		return nil, err
 	}
-	return g.lend(func(tx Tx) error { return write(tx, missing) })
+	defer func() { _ = rows.Close() }()
+	for rows.Next() {
+		var value string
+		if err := rows.Scan(&value); err != nil {
+			return nil, err
+		}
+		values = append(values, value)
+	}
+	return values, rows.Err()
 }

@@ -11,9 +11,15 @@ const (
 	insertRanges = "INSERT INTO statefun_written VALUES "
 	// Unlike an advisory lock, the update of a row also stops a writer whose snapshot is old.
 	lockSource = insertRanges + "($1, $2, $3, $4, $5, $6, $7) ON CONFLICT (" + primaryKey + ") DO UPDATE SET start_offset = -1"
-	takeRanges = `DELETE FROM statefun_written
-    WHERE function_name = $1 AND topic = $2 AND topic_id = $3 AND topic_partition = $4 AND stop_offset >= $5 AND start_offset <= $6
-    RETURNING leader_epoch, start_offset, stop_offset`
+	ofSource   = "function_name = $1 AND topic = $2 AND topic_id = $3 AND topic_partition = $4"
+	nearRanges = "statefun_written WHERE " + ofSource + " AND stop_offset >= $5 AND start_offset <= $6"
+	readRanges = "SELECT leader_epoch, start_offset, stop_offset FROM " + nearRanges
+	takeRanges = "DELETE FROM " + nearRanges + " RETURNING leader_epoch, start_offset, stop_offset"
+	// This takes one step in the index for each name. DISTINCT would read all ranges of the function.
+	topicNames = `WITH RECURSIVE names (name) AS (
+    SELECT min(topic) FROM statefun_written WHERE function_name = $1
+    UNION ALL SELECT (SELECT min(topic) FROM statefun_written WHERE function_name = $1 AND topic > name) FROM names WHERE name IS NOT NULL)
+    SELECT name FROM names WHERE name IS NOT NULL`
 )
 
 // unknownEpoch is that of a record which an older worker has stored, as a waiting message or a dead letter.
@@ -64,8 +70,10 @@ func (w written) add(p Place) (missing bool) {
 // claim waits for other writers of the partition, stores the ranges of the records, and returns
 // the indexes of those that were missing.
 func (b *Batch) claim(ctx context.Context, s session) (missing []int, err error) {
-	if _, err := s.ExecContext(ctx, lockSource, b.arguments(-1, -1, -1)...); err != nil {
-		return nil, err
+	for _, lock := range b.locks() {
+		if _, err := s.ExecContext(ctx, lockSource, lock.arguments(-1, -1, -1)...); err != nil {
+			return nil, err
+		}
 	}
 	epochs, err := b.takeNear(ctx, s)
 	if err != nil {
@@ -96,26 +104,70 @@ func (b *Batch) insert(ctx context.Context, s session, epoch int64, r ranges) er
 	return err
 }
 
-// takeNear deletes the ranges that the batch may touch, and returns them by epoch.
+// takeNear deletes the ranges that the batch may touch, and returns them by epoch, together with
+// those under the topic's other names. These stay, and so are copied, because servers of 0.8 read
+// only the ranges under their own name.
 func (b *Batch) takeNear(ctx context.Context, s session) (written, error) {
 	from, to := b.Places[0].Offset, int64(0)
 	for _, p := range b.Places {
 		from, to = min(from, p.Offset-p.Gap), max(to, p.Offset+1)
 	}
-	rows, err := s.QueryContext(ctx, takeRanges, b.arguments(from, to)...)
+	epochs := written{}
+	add := func(epoch, start, stop int64) { epochs[epoch] = epochs[epoch].with(start, stop) }
+	if err := eachRange(ctx, s, takeRanges, b.arguments(from, to), add); err != nil || b.TopicID == "" {
+		return epochs, err
+	}
+	names, err := column(ctx, s, topicNames, b.Function)
 	if err != nil {
 		return nil, err
 	}
+	for _, name := range names {
+		if name == b.Topic || topicOf(name) != topicOf(b.Topic) {
+			continue
+		}
+		if err := eachRange(ctx, s, readRanges, b.named(name).arguments(from, to), func(epoch, start, stop int64) {
+			if start, stop = max(start, from), min(stop, to); start < stop { // More could overlap a range that was not taken.
+				add(epoch, start, stop)
+			}
+		}); err != nil {
+			return nil, err
+		}
+	}
+	return epochs, nil
+}
+
+func eachRange(ctx context.Context, s session, query string, arguments []any, use func(epoch, start, stop int64)) error {
+	rows, err := s.QueryContext(ctx, query, arguments...)
+	if err != nil {
+		return err
+	}
 	defer func() { _ = rows.Close() }()
-	epochs := written{}
 	for rows.Next() {
 		var epoch, start, stop int64
 		if err := rows.Scan(&epoch, &start, &stop); err != nil {
-			return nil, err
+			return err
 		}
-		epochs[epoch] = epochs[epoch].with(start, stop)
+		use(epoch, start, stop)
 	}
-	return epochs, rows.Err()
+	return rows.Err()
+}
+
+// topicOf removes the id of an ingress, which the worker puts before a shared topic, and before a
+// topic of another cluster. No topic has a colon.
+func topicOf(name string) string { return name[strings.LastIndexByte(name, ':')+1:] }
+
+// locks returns the sources whose rows a writer locks, in this order. All names of a topic with an
+// id share the lock of the plain name. Servers of 0.8 take only the lock of their own name.
+func (s Source) locks() []Source {
+	if plain := topicOf(s.Topic); s.TopicID != "" && plain != s.Topic {
+		return []Source{s.named(plain), s}
+	}
+	return []Source{s}
+}
+
+func (s Source) named(topic string) Source {
+	s.Topic = topic
+	return s
 }
 
 func (s Source) arguments(more ...any) []any {

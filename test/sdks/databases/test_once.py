@@ -1,13 +1,18 @@
-"""Tries once with the habits of users, on SQLite and on the PostgreSQL at DATABASE_PORT."""
+"""Tries once with the habits of users, on SQLite and on the PostgreSQL at DATABASE_PORT. RELEASED_SDKS lists folders of releases."""
 
 import os
+import re
 import sqlite3
+import subprocess
+import sys
 import tempfile
 import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from functools import partial
+from itertools import product
+from pathlib import Path
 from typing import Any, NamedTuple
 
 import django.db
@@ -17,6 +22,7 @@ import sqlalchemy as sa
 import statefun_kafka as sf
 from django.conf import settings
 from sqlalchemy import orm
+from statefun_kafka._app.log import advice_in
 from statefun_kafka._app.records import Batch, Origin
 from statefun_kafka.testing import TestKit
 
@@ -170,22 +176,54 @@ def test_an_open_transaction_is_refused_and_kept(database):
 
 def test_a_cut_log_and_other_sources_have_their_own_ranges(database):
     others = [{}, {"epoch": 1}, {"topic_id": "b"}, {"source": "it's 5%s?"}, {"function": "shop/other"}, {"partition": 1}]
+    others += [{"source": "shop/a:numbers", "topic_id": "c"}, {"topic_id": ""}, {"source": "shop/a:numbers", "topic_id": ""}]
     with database.connect() as user:
         for other in others * 2:
             store(user, offsets=[0], **other)
     assert database.numbers() == [0] * len(others)
 
 
-def test_writers_that_cut_differently_double_nothing(database):
-    def write(size):
+def test_a_topic_with_an_id_is_the_same_under_each_of_its_names(database):
+    with database.connect() as user:
+        store(user, offsets=[0, 1, 3])  # 2 is a dead letter.
+        store(user, offsets=[3, 4], source="shop/a:numbers")
+        store(user, source="shop/b:numbers")
+        store(user, offsets=range(7))
+    assert database.numbers() == list(range(7))
+
+
+@pytest.mark.parametrize("sdk", os.environ["RELEASED_SDKS"].split(os.pathsep))
+@pytest.mark.parametrize("is_postgres", [False, True])
+def test_servers_of_a_release_take_turns_with_new_ones(sdk, is_postgres):
+    def released(name, start, stop):
+        arguments = f"postgresql://{SERVER}" if is_postgres else FILE, name, str(start), str(stop)
+        subprocess.run([sys.executable, Path(__file__).with_name("turn.py"), *arguments], env=os.environ | {"PYTHONPATH": sdk}, check=True)
+
+    database, far = Database(is_postgres, "driver").reset(), "shop/a:numbers"
+    with database.connect() as user:
+        released(far, 0, 3)
+        store(user, offsets=range(2, 5), source=far)
+        released(far, 0, 6)
+        store(user, offsets=range(4, 7))  # The topic has another name now.
+        store(user, offsets=range(4))
+        released("numbers", 0, 8)
+        released(far, 0, 6)
+        store(user, offsets=range(9), source=far)
+        released(far, 0, 10)
+    assert database.numbers() == list(range(10))
+
+
+@pytest.mark.parametrize("names", [["numbers"] * 3, ["numbers", "shop/a:numbers", "shop/b:numbers"]])
+def test_writers_that_cut_differently_double_nothing(database, names):
+    def write(size, name):
         with database.connect() as user:
             barrier.wait()
             for start in range(0, 12, size):
-                store(user, offsets=range(start, start + size))
+                store(user, offsets=range(start, start + size), source=name)
 
     barrier = threading.Barrier(3)
     with ThreadPoolExecutor(3) as threads:
-        list(threads.map(write, [3, 4, 6]))
+        list(threads.map(write, [3, 4, 6], names))
     assert database.numbers() == list(range(12))
 
 
@@ -196,6 +234,93 @@ def test_a_hidden_error_of_postgres_is_no_success(library, fault):
     with database.connect() as user, pytest.raises(ERRORS):
         store(user, partial(follow, f"insert, try {fault}"))
     assert database.numbers() == []
+
+
+@pytest.mark.parametrize(
+    ("commit", "timeout", "inside"), [("off", "0", "on"), ("local", "50ms", "local"), ("remote_apply", "1min", "remote_apply")]
+)
+def test_the_commit_is_durable_and_the_block_keeps_its_time_out(commit, timeout, inside):
+    both, found = "SELECT current_setting('synchronous_commit'), current_setting('lock_timeout')", []
+    with Database(True, "autocommit").reset().connect() as user:
+        user.sql(f"SET synchronous_commit = '{commit}'; SET lock_timeout = '{timeout}'")
+        store(user, lambda *_: found.extend(user.sql(both)))
+        found.extend(user.sql(both))
+    assert found == [(inside, timeout), (commit, timeout)]
+
+
+def test_the_commit_is_durable_even_if_the_block_turns_that_off():
+    with Database(True, "autocommit").reset().connect() as user:
+        user.sql(  # A deferred trigger runs within the commit.
+            """CREATE OR REPLACE FUNCTION tell() RETURNS trigger LANGUAGE plpgsql AS
+                $$ BEGIN RAISE 'the commit has %', current_setting('synchronous_commit'); END $$;
+            CREATE CONSTRAINT TRIGGER tell AFTER INSERT ON numbers INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION tell()"""
+        )
+        with pytest.raises(psycopg.Error, match="the commit has on"):
+            store(user, partial(follow, "SET LOCAL synchronous_commit = off, insert"))
+
+
+@pytest.mark.parametrize(
+    ("library", "written", "timeout"),
+    [("Session", "numbers", "0"), *product(["driver", "Connection", "Django"], [None, "other", "numbers"], ["50ms"])],
+)
+def test_the_wait_for_a_frozen_server_ends_and_names_it(library, written, timeout):
+    """The holder has created the table, added the row of the lock, or updated that row."""
+    database = Database(True, library).reset()
+
+    def freeze(name):
+        db = frozen.enter_context(closing(database.open()))
+        frozen.enter_context(suppress(ERRORS))
+        frozen.enter_context(sf.once(db, Batch("shop/store", [sf.Record(None, 0, _origin=Origin(name, "a", 0, 0))], True)))
+        return db.info.backend_pid
+
+    with database.connect() as user, ExitStack() as frozen, closing(database.open(autocommit=True)) as operator:
+        user.sql(f"SET lock_timeout = '{timeout}'")
+        user.db.commit()
+        if written:
+            store(user, lambda *_: None, offsets=[9], source=written)
+        if written == "numbers":
+            freeze("older")
+        pid = freeze("shop/a:numbers")
+        with pytest.raises(psycopg.errors.LockNotAvailable) as caught:
+            store(user, source="shop/b:numbers")
+        assert f"has the pid {pid}. If that server is frozen or gone, run SELECT pg_terminate_backend({pid})" in advice_in(caught.value)
+        operator.execute(f"SELECT pg_terminate_backend({pid}, 60000)")
+        store(user, source="shop/b:numbers")
+    assert database.numbers() == ALL
+
+
+@pytest.mark.parametrize("library", ["driver", "Connection", "Django"])  # A Session would not keep the connection that has the role.
+def test_a_role_without_rights_is_told_the_statements(library):
+    database, role = Database(True, library).reset(), f'"a {library} sink"'
+    with database.connect() as user, closing(database.open(autocommit=True)) as owner:
+        owner.execute(f"REVOKE CREATE ON SCHEMA public FROM PUBLIC; DROP ROLE IF EXISTS {role}; CREATE ROLE {role}")
+        owner.execute(f"GRANT INSERT ON numbers TO {role}")
+        user.sql(f"SET ROLE {role}")
+        user.db.commit()
+        for _ in "the table", "a right":
+            with pytest.raises(psycopg.errors.InsufficientPrivilege) as caught:
+                store(user)
+            owner.execute(re.search("run: (.*)", advice_in(caught.value))[1])
+            store(user)
+            owner.execute(f"REVOKE DELETE ON statefun_written FROM {role}")
+    assert database.numbers() == ALL
+
+
+@pytest.mark.parametrize("library", ["Session", "Connection"])
+@pytest.mark.parametrize("query", ["SELECT set_config('app.tenant', 'acme', true)", "INSERT INTO numbers VALUES (9)"])
+def test_a_query_in_a_hook_is_named_and_set_local_works(library, query):
+    database, tenants = Database(True, library).reset(), []
+    with database.connect() as user:
+        if library == "Session":
+            sa.event.listen(user.db, "after_begin", lambda _, __, connection: connection.exec_driver_sql(query))
+        else:
+            sa.event.listen(user.db, "begin", lambda connection: connection.exec_driver_sql(query))
+        with pytest.raises(ERRORS) as caught:
+            store(user)
+        assert "a hook, such as SQLAlchemy's after_begin" in advice_in(caught.value)
+        query = "SET LOCAL app.tenant = 'acme'"
+        store(user, lambda *_: tenants.extend(user.sql("SHOW app.tenant").scalars()))
+    assert tenants == ["acme"]
 
 
 def test_a_batch_function_gets_a_new_connection_of_django_after_a_restart():

@@ -15,7 +15,7 @@ from itertools import groupby
 from operator import attrgetter
 from typing import Any
 
-from .log import is_new_failure, log
+from .log import advise, is_new_failure, log
 from .records import Batch, Origin, Record, V, current_batch
 
 # Users' databases have this table, and the Go SDK shares it, so its columns can never change.
@@ -26,10 +26,15 @@ TABLE = f"""CREATE TABLE IF NOT EXISTS statefun_written (
     PRIMARY KEY ({_KEY}))"""
 _INSERT = "INSERT INTO statefun_written VALUES (?, ?, ?, ?, ?, ?, ?)"
 _LOCK = f"{_INSERT} ON CONFLICT ({_KEY}) DO UPDATE SET start_offset = -1"
-_TAKE = """DELETE FROM statefun_written
-    WHERE function_name = ? AND topic = ? AND topic_id = ? AND topic_partition = ?
-        AND stop_offset >= ? AND start_offset <= ?
-    RETURNING leader_epoch, start_offset, stop_offset"""
+_PARTITION = "function_name = ? AND topic = ? AND topic_id = ? AND topic_partition = ?"
+_NEAR = f"statefun_written WHERE {_PARTITION} AND stop_offset >= ? AND start_offset <= ?"
+_READ = f"SELECT leader_epoch, start_offset, stop_offset FROM {_NEAR}"
+_TAKE = f"DELETE FROM {_NEAR} RETURNING leader_epoch, start_offset, stop_offset"
+# This takes one step in the index for each name. DISTINCT would read all ranges of the function.
+_NAMES = """WITH RECURSIVE names (name) AS (
+    SELECT min(topic) FROM statefun_written WHERE function_name = ?
+    UNION ALL SELECT (SELECT min(topic) FROM statefun_written WHERE function_name = ? AND topic > name) FROM names WHERE name IS NOT NULL)
+    SELECT name FROM names WHERE name IS NOT NULL"""
 _UNKNOWN_EPOCH = -1  # of a record that an older worker has stored, as a waiting message or a dead letter
 
 # IF NOT EXISTS alone races, and needs the right to create even if the table exists.
@@ -37,6 +42,23 @@ _CREATE = f"""DO $$ BEGIN IF to_regclass('statefun_written') IS NULL THEN
     PERFORM pg_advisory_xact_lock(hashtext('statefun_written')); {TABLE}; END IF; END $$"""
 # A commit has to run the query of a held cursor, and this one fails. A rollback removes the cursor.
 _GUARD = "DECLARE statefun_once CURSOR WITH HOLD FOR SELECT current_setting('once commits when its block ends: do not commit in it')"
+# A frozen server keeps its locks. The wait is short, so that the worker gets the error before its call times out. All settings end
+# with the transaction, because others would leak through PgBouncer.
+_LIMIT_WAIT = (
+    "SELECT set_config('statefun.lock_timeout', current_setting('lock_timeout'), true)",
+    "SELECT set_config('lock_timeout', '3s', true) WHERE current_setting('lock_timeout')::interval NOT BETWEEN '1ms' AND '3s'",
+)
+_RESTORE_WAIT = "SELECT set_config('lock_timeout', current_setting('statefun.lock_timeout'), true)"
+# The worker never repeats a call that has succeeded, so the commit has to be on the disk by then.
+_DURABLE = "SELECT set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') = 'off'"
+
+_HOLDER = f"""SELECT pid FROM pg_locks JOIN statefun_written ON transactionid = xmax
+    WHERE granted AND {_PARTITION} AND stop_offset = -1"""
+# Others cannot see the row or the table that a transaction has added, so its first lock can only be narrowed down to these.
+_WRITERS = """SELECT pid FROM pg_stat_activity WHERE datname = current_database() AND backend_xid IS NOT NULL AND pid IN (
+    SELECT pid FROM pg_locks LEFT JOIN pg_class ON pg_class.oid = relation WHERE granted AND mode <> 'AccessShareLock'
+        AND (relname = 'statefun_written' OR locktype = 'advisory' AND objid = hashtext('statefun_written')::oid))
+    ORDER BY age(backend_xid) DESC"""
 
 _WHOLE = "once takes the whole batch, one time: filter the records and write all tables inside its block"
 _SHARED = "once needs a connection of its own, because partitions run side by side: connect inside the function, or use a pool"
@@ -46,9 +68,14 @@ _DRIVERS = (
 )
 _OPEN = "once begins its own transaction, but one is open: end it first, or move its statements into the block"
 _SPOILED = "once has written nothing: its block must not commit or roll back, and needs a savepoint to go on after a database error"
+_HOOK = (
+    "a hook, such as SQLAlchemy's after_begin, has run a query before once could set up its transaction: "
+    "move the query into the block of once, or use SET LOCAL in the hook"
+)
 
+_Partition = tuple[str, str, str, int]  # function, name of the topic, its id, and partition
 _Statement = tuple[str, tuple[str | int, ...]]
-_Run = Callable[[list[_Statement]], list[Any]]  # gives the rows of the last statement
+_Run = Callable[[list[_Statement]], list[list[Any]]]  # gives the rows of each statement
 
 _users: dict[int, object] = {}  # by the id of each connection that once uses now
 
@@ -69,6 +96,8 @@ def once(db: Any, records: list[Record[V]]) -> Iterator[list[Record[V]]]:
 
     If the block raises, commits or rolls back, nothing is written, and the with statement raises. The call then fails even if the function
     catches the error, unless a later once succeeds. A rehearsal is rolled back.
+
+    In a repeated call, new can be empty. On PostgreSQL, once fails if another transaction keeps the partition's lock for three seconds.
     """
     batch = records if isinstance(records, Batch) else current_batch.get()
     if batch is None:
@@ -80,7 +109,7 @@ def once(db: Any, records: list[Record[V]]) -> Iterator[list[Record[V]]]:
             raise TypeError("once blocks: declare the function with def, and not with async def")
         batch.failure, batch.is_writing = None, True
         try:
-            with _transaction(db, batch.is_rehearsal) as run:
+            with _transaction(db, _locks_of(batch), batch.is_rehearsal) as run:
                 yield _claim(run, batch)
             batch.is_written = True
         finally:
@@ -91,10 +120,10 @@ def once(db: Any, records: list[Record[V]]) -> Iterator[list[Record[V]]]:
 
 
 @contextmanager
-def _transaction(db: Any, is_rehearsal: bool) -> Iterator[_Run]:
+def _transaction(db: Any, locks: list[_Partition], is_rehearsal: bool) -> Iterator[_Run]:
     with suppress(_Rehearsed), ExitStack() as stack:
         driver, will_commit = _begin(db, stack)
-        with (_sqlite if _is(driver, "sqlite3", "Connection") else _postgres)(driver) as run:
+        with (_sqlite if _is(driver, "sqlite3", "Connection") else _postgres)(driver, locks) as run:
             yield run
             if not will_commit():
                 raise RuntimeError(_SPOILED)
@@ -127,10 +156,15 @@ def _begin(db: Any, stack: ExitStack) -> tuple[Any, Callable[[], bool]]:
             raise RuntimeError(f"{_OPEN}. Use no begin() around once")
         stack.enter_context(_alone_with(driver := connection.connection.dbapi_connection))
         stack.enter_context(_borrow(driver))
-        transaction = stack.enter_context(db.begin())
-        stack.push(lambda failure, *_: _quietly(db.rollback) if failure else None)  # After a failed commit, begin() keeps new objects.
-        if is_session:
-            db.connection(bind_arguments={"bind": connection})
+        try:
+            transaction = stack.enter_context(db.begin())
+            stack.push(lambda failure, *_: _quietly(db.rollback) if failure else None)  # After a failed commit, begin() keeps new objects.
+            if is_session:
+                db.connection(bind_arguments={"bind": connection})
+        except Exception as error:
+            if _is(getattr(error, "orig", None), "psycopg.errors", "ReadOnlySqlTransaction"):
+                advise(error, _HOOK)
+            raise
         return driver, lambda: transaction.is_active
     stack.enter_context(_borrow(db))
     stack.push(lambda failure, *_: None if failure else db.commit())
@@ -180,39 +214,73 @@ def _quietly(call: Callable[..., object], *arguments: object) -> None:
 
 
 @contextmanager
-def _postgres(driver: Any) -> Iterator[_Run]:
-    """Lets no commit through, and raises unless the transaction has lasted."""
+def _postgres(driver: Any, locks: list[_Partition]) -> Iterator[_Run]:
+    """Takes the locks, lets no commit through, and raises unless the transaction has lasted."""
     psycopg = sys.modules["psycopg"]
     errors = psycopg.errors
 
-    def run(statements: list[_Statement]) -> list[Any]:
+    def run(statements: list[_Statement]) -> list[list[Any]]:
         with psycopg.ClientCursor(driver, row_factory=psycopg.rows.tuple_row) as cursor:  # One round trip, and nothing is prepared.
             cursor.execute(";".join(cursor.mogrify(text.replace("?", "%s"), values) for text, values in statements))
+            found = [cursor.fetchall() if cursor.description else []]
             while cursor.nextset():
-                pass
-            return list(cursor.fetchall()) if cursor.description else []
+                found.append(cursor.fetchall() if cursor.description else [])
+            return found
 
-    run([("SET TRANSACTION READ WRITE", ()), (_GUARD, ()), (_CREATE, ())])
+    def ask(text: str, *values: str | int) -> list[str]:
+        """Gives a column for an error's text, or nothing. It ends the transaction, which has failed."""
+        with suppress(psycopg.Error):
+            driver.rollback()
+            return [str(each) for (each,) in run([("SET LOCAL lock_timeout = '100ms'", ()), (text, values)])[-1]]
+        return []
+
+    def run_own(statements: list[_Statement]) -> list[list[Any]]:
+        try:
+            return run(statements)
+        except errors.ActiveSqlTransaction as error:
+            advise(error, _HOOK)
+            raise
+        except (errors.InsufficientPrivilege, errors.InvalidSchemaName) as error:
+            advise(error, _advice_on_rights(ask("SELECT quote_ident(current_user)")))
+            raise
+        except errors.LockNotAvailable as error:
+            advise(error, _advice_on_lock([pid for each in locks for pid in ask(_HOLDER, *each)][:1] or ask(_WRITERS)))
+            raise
+
+    set_up = "SET TRANSACTION READ WRITE", _GUARD, _DURABLE, *_LIMIT_WAIT, _CREATE
+    run_own([*((each, ()) for each in set_up), *_lock(locks), (_RESTORE_WAIT, ())])
     try:
-        yield run
-        run([("CLOSE statefun_once", ())])
+        yield run_own
+        run([("CLOSE statefun_once", ()), (_DURABLE, ())])  # The block may have changed the setting.
     except (errors.InvalidCursorName, errors.InFailedSqlTransaction, errors.ReadOnlySqlTransaction) as error:
         raise RuntimeError(_SPOILED) from error
 
 
+def _advice_on_rights(roles: list[str]) -> str:
+    grant = f"GRANT SELECT, INSERT, UPDATE, DELETE ON statefun_written TO {roles[0] if roles else 'ROLE'}"
+    return f"once needs its table, so let the owner of the schema run: {' '.join(TABLE.split())}; {grant}"
+
+
+def _advice_on_lock(pids: list[str]) -> str:
+    if not pids:
+        return "once has waited for another transaction that held the partition's lock, and cannot find it any more"
+    return (
+        f"once has waited for the partition's lock, whose holder has the pid {' or '.join(pids)}. "
+        f"If that server is frozen or gone, run SELECT pg_terminate_backend({pids[0]})"
+    )
+
+
 @contextmanager
-def _sqlite(driver: Any) -> Iterator[_Run]:
-    """Lets no commit through, and raises unless the transaction has lasted. It removes an authorizer that the connection had."""
+def _sqlite(driver: Any, locks: list[_Partition]) -> Iterator[_Run]:
+    """Does the same as _postgres. It removes an authorizer that the connection had."""
     import sqlite3
 
     is_spoiled = False
 
-    def run(statements: list[_Statement]) -> list[Any]:
+    def run(statements: list[_Statement]) -> list[list[Any]]:
         with closing(driver.cursor()) as cursor:
-            cursor.row_factory, found = None, []
-            for statement in statements:
-                found = cursor.execute(*statement).fetchall()
-            return found
+            cursor.row_factory = None
+            return [cursor.execute(*each).fetchall() for each in statements]
 
     def authorize(action: int, what: str | None, *_: object) -> int:
         nonlocal is_spoiled
@@ -222,7 +290,7 @@ def _sqlite(driver: Any) -> Iterator[_Run]:
         return sqlite3.SQLITE_DENY
 
     driver.rollback()  # Django has sent a plain BEGIN, which would not wait for other writers.
-    run([("BEGIN IMMEDIATE", ()), (TABLE, ())])
+    run([("BEGIN IMMEDIATE", ()), (TABLE, ()), *_lock(locks)])
     # Cached statements bypass the authorizer, but a rollback expires them if it undoes a change of the schema.
     run([("CREATE TEMP VIEW statefun_once AS SELECT 1", ()), ("DROP VIEW statefun_once", ())])
     driver.set_authorizer(authorize)
@@ -235,8 +303,28 @@ def _sqlite(driver: Any) -> Iterator[_Run]:
             raise RuntimeError(_SPOILED)
 
 
+def _topic_of(name: str) -> str:
+    """The worker puts the id of an ingress before a shared topic, and before a topic of another cluster. No topic has a colon."""
+    return name.rpartition(":")[2]
+
+
+def _locks_of(batch: Batch) -> list[_Partition]:
+    """All names of a topic with an id share the lock of the plain name. Servers of 0.8 take only the lock of their own name."""
+    locks = (
+        (batch.function, name, origin.topic_id, origin.partition)
+        for origin, _ in groupby(batch, attrgetter("_origin"))
+        for name in (_topic_of(origin.source) if origin.topic_id else origin.source, origin.source)
+    )
+    return list(dict.fromkeys(locks))
+
+
+def _lock(locks: list[_Partition]) -> list[_Statement]:
+    """Unlike an advisory lock, the update of a row also stops a writer whose snapshot is old."""
+    return [(_LOCK, (*each, -1, -1, -1)) for each in locks]
+
+
 def _claim(run: _Run, batch: Batch) -> list[Record[Any]]:
-    """Waits for other writers of the partition, stores the ranges of the records, and gives those that were missing."""
+    """Stores the ranges of the records, and gives those that were missing."""
     new = [each for origin, part in groupby(batch, attrgetter("_origin")) for each in _claim_of(run, batch.function, origin, list(part))]
     if len(new) < len(batch) and is_new_failure(f"once in {batch.function}", place := f"{batch[0].topic}/{batch[0].partition}"):
         text = "once leaves out %d of %d records of %s, which %s has written before (repeats are hidden for up to a minute)"
@@ -247,11 +335,16 @@ def _claim(run: _Run, batch: Batch) -> list[Record[Any]]:
 def _claim_of(run: _Run, function: str, origin: Origin, records: list[Record[Any]]) -> list[Record[Any]]:
     partition = function, origin.source, origin.topic_id, origin.partition
     near = min([each.offset - each._gap for each in records]), max([each.offset for each in records]) + 1
-    # Unlike an advisory lock, the update of a row also stops a writer whose snapshot is old.
-    ranges = run([(_LOCK, (*partition, -1, -1, -1)), (_TAKE, (*partition, *near))])
+    names, ranges = run([(_NAMES, (function, function)), (_TAKE, (*partition, *near))])
     written: dict[int, list[int]] = {origin.epoch: []}
     for epoch, start, stop in sorted(ranges):
         written.setdefault(epoch, []).extend((start, stop))
+    # Ranges under the topic's other names are copied and stay, because servers of 0.8 read only those under their own name.
+    for (name,) in names:
+        if origin.topic_id and name != origin.source and _topic_of(name) == _topic_of(origin.source):
+            for epoch, start, stop in run([(_READ, (function, name, origin.topic_id, origin.partition, *near))])[0]:
+                if (start := max(start, near[0])) < (stop := min(stop, near[1])):  # More could overlap a range that was not taken.
+                    _merge(written.setdefault(epoch, []), start, stop)
     # An unknown epoch matches every other, because a reset of the offsets gives the same record with its true one.
     for epoch, others in written.items():
         if epoch != origin.epoch and _UNKNOWN_EPOCH in (epoch, origin.epoch):
@@ -274,6 +367,10 @@ def _add(bounds: list[int], record: Record[Any]) -> bool:
         return True
     if _has(bounds, record.offset):
         return False
+    _merge(bounds, start, stop)
+    return True
+
+
+def _merge(bounds: list[int], start: int, stop: int) -> None:
     first, last = bisect_left(bounds, start), bisect_right(bounds, stop)
     bounds[first:last] = [start][first % 2 :] + [stop][last % 2 :]
-    return True

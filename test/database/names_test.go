@@ -1,0 +1,91 @@
+package main
+
+import (
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/debian"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
+)
+
+// span asks for the offsets from start to before stop of the topic that has the id "id".
+func span(name string, start, stop int64) *http.Request {
+	var places []place
+	for offset := start; offset < stop; offset++ {
+		places = append(places, place{offset: offset})
+	}
+	return requestFrom(name, "id", nil, places...)
+}
+
+func otherNames(l lab) {
+	l.call(l.store, requestFrom("in", "id", nil, place{offset: 0}, place{offset: 1}, place{offset: 3}), 200) // 2 is a dead letter.
+	l.call(l.store, span("t/a:in", 3, 5), 200)
+	l.call(l.store, span("t/b:in", 0, 6), 200)
+	l.call(l.store, span("in", 0, 7), 200)
+	l.has("0 1 2 3 4 5 6")
+}
+
+func otherTopics(l lab) {
+	for range 2 {
+		for _, topic := range [][2]string{{"in", "id"}, {"t/a:in", "other"}, {"t/a:within", "id"}, {"in", ""}, {"t/a:in", ""}} {
+			l.call(l.store, requestFrom(topic[0], topic[1], nil, place{}), 200)
+		}
+	}
+	l.has("0 0 0 0 0")
+}
+
+func namesSideBySide(l lab) {
+	l.call(l.store, span("in", 0, 1), 200) // Otherwise the lock for creating the table would put the calls in order.
+	var calls sync.WaitGroup
+	for _, name := range []string{"in", "t/a:in", "t/b:in"} {
+		calls.Go(func() { l.call(l.store, span(name, 1, 3), 200) })
+	}
+	calls.Wait()
+	l.has("0 1 2")
+}
+
+func TestOnceTakesTurnsWithReleasedServers(t *testing.T) {
+	postgres := urlOf(debian.RunPostgres(t))
+	for _, release := range process.ReleasesSince(process.EighthRelease) {
+		program := buildTurn(t, release)
+		for driver, url := range map[string]string{"pgx": postgres, "sqlite": filepath.Join(t.TempDir(), "db")} {
+			t.Run(release+"/"+driver, func(t *testing.T) {
+				l := newLab(t, driver, url)
+				released := func(r *http.Request) {
+					t.Helper()
+					cmd := exec.CommandContext(t.Context(), program, driver, url)
+					cmd.Stdin = r.Body
+					if out, err := cmd.CombinedOutput(); err != nil {
+						t.Fatalf("%v: %s", err, out)
+					}
+				}
+				released(span("t/a:in", 0, 3))
+				l.call(l.store, span("t/a:in", 2, 5), 200)
+				released(span("t/a:in", 0, 6))
+				l.call(l.store, span("in", 4, 7), 200) // The topic has another name now.
+				l.call(l.store, span("in", 0, 4), 200)
+				released(span("in", 0, 8))
+				released(span("t/a:in", 0, 6))
+				l.call(l.store, span("t/a:in", 0, 9), 200)
+				released(span("t/a:in", 0, 10))
+				l.has("0 1 2 3 4 5 6 7 8 9")
+			})
+		}
+	}
+}
+
+func buildTurn(t *testing.T, release string) (program string) {
+	t.Helper()
+	module, program := filepath.Join(process.Unpack(t, "../..", release), "test", "database"), filepath.Join(t.TempDir(), "turn")
+	if err := os.CopyFS(filepath.Join(module, "turn"), os.DirFS("testdata/turn")); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := exec.CommandContext(t.Context(), "go", "-C", module, "build", "-trimpath", "-o", program, "./turn").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	return program
+}
