@@ -20,9 +20,9 @@ import (
 // although no further message comes, and old messages get the rest of their window to arrive.
 //
 // Add gets the value as JSON would return it, however the messages are batched: no two fields share
-// memory. A large value is slower if it must be stored after each message for that. This is so if it
-// has its own encoding, a field with `json:"-"`, or pointers, slices or maps inside a slice, array or
-// map, and if the program wraps Invoke.
+// memory. So a large slice or map is slower if its elements have pointers, slices, maps or times. A
+// value is slowest if it is stored after each message: if it has its own encoding or a field with
+// `json:"-"`, if its type contains itself, or if the program wraps Invoke.
 //
 // All durations are whole milliseconds. The function needs the feature map-state.
 type Windows[M, V any] struct {

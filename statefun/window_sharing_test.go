@@ -138,16 +138,30 @@ func TestSharedMemoryDoesNotMakeAWindowDependOnItsBatches(t *testing.T) {
 		func(v *[]int, e edit) { *v = append(slices.Clip(*v), e.N) },
 		func(v *[]int, _ edit) { *v = list },
 		func(v *[]int, e edit) { bump(e.N, firstOf(*v)) }))
+	type book struct {
+		Best *Part
+		All  map[int]*Part
+	}
+	t.Run("a field and an element", batchesChangeNothing(true,
+		func(v *book, e edit) {
+			v.All = map[int]*Part{0: {List: e.List}, 1: {List: e.List}, 2: {List: list}, 3: nil}
+		},
+		func(v *book, e edit) { v.Best = v.All[e.N%4] },
+		func(v *book, e edit) {
+			if p := v.All[e.N%4]; p != nil {
+				bump(e.N, &p.N, firstOf(p.List))
+			}
+		}))
 	if number != 0 || !slices.Equal(list, []int{0, 0}) || len(table) != 0 {
 		t.Errorf("a later message has changed a global: %v, %v, %v", number, list, table)
 	}
-	t.Run("elements of a slice", batchesChangeNothing(false,
+	t.Run("elements of a slice", batchesChangeNothing(true,
 		func(v *[]*int, e edit) { *v = append(*v, &e.N, &e.N) },
 		func(v *[]*int, e edit) { bump(e.N, *v...) }))
-	t.Run("elements of an array", batchesChangeNothing(false,
+	t.Run("elements of an array", batchesChangeNothing(true,
 		func(v *[2]inner, e edit) { v[0].Open, v[1].Open = &e.N, &e.N },
 		func(v *[2]inner, e edit) { bump(e.N, v[0].Open) }))
-	t.Run("elements of a map", batchesChangeNothing(false,
+	t.Run("elements of a map", batchesChangeNothing(true,
 		func(v *map[int][]int, e edit) { *v = map[int][]int{0: e.List, 1: e.List} },
 		func(v *map[int][]int, e edit) { bump(e.N, firstOf((*v)[0])) }))
 	t.Run("a tree", batchesChangeNothing(false,

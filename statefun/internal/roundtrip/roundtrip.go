@@ -3,6 +3,7 @@
 // Code that changes a value can leave things in it that JSON does not keep. The most important one
 // is shared memory: two pointers to one variable, a pointer to another field, or a slice of a global.
 // A decoded value shares nothing, so each pointer, slice or map that is not the decoded one is copied.
+// Those in the elements of a collection are always copied, because elements have no fixed places.
 package roundtrip
 
 import (
@@ -35,7 +36,7 @@ type Memory struct {
 }
 
 // PlanOf returns nil for a type whose values must go through JSON itself: one with a part that JSON
-// leaves out or that has its own encoding, or with references in the elements of a collection.
+// leaves out or that has its own encoding, or one that contains itself.
 func PlanOf(t reflect.Type) *Plan {
 	var p planner
 	root := p.plan(t)
@@ -69,8 +70,9 @@ const fewElements = 16
 const ChangedText = `\ufffd`
 
 type planner struct {
-	references int
-	times      int
+	references int // outside of collections
+	inElement  bool
+	changes    int // how many steps so far may change a value
 	outer      []reflect.Type
 	refused    bool
 }
@@ -82,7 +84,7 @@ func (p *planner) refuse() step {
 
 func (p *planner) plan(t reflect.Type) step {
 	if t == reflect.TypeFor[time.Time]() {
-		p.times++
+		p.changes++
 		return settleTime
 	}
 	if p.refused || jsontype.HasOwnEncoding(t) || t == reflect.TypeFor[json.Number]() || slices.Contains(p.outer, t) {
@@ -118,6 +120,16 @@ func isReference(t reflect.Type) bool {
 
 // planReference copies memory that the value has not had in this place before.
 func (p *planner) planReference(identify func(reflect.Value) unsafe.Pointer, clone func(reflect.Value) reflect.Value, inner step) step {
+	p.changes++
+	if p.inElement {
+		return func(v reflect.Value, m *Memory) bool {
+			if v.IsNil() {
+				return true
+			}
+			v.Set(clone(v))
+			return inner == nil || inner(v, m)
+		}
+	}
 	place := p.references
 	p.references++
 	return func(v reflect.Value, m *Memory) bool {
@@ -169,15 +181,14 @@ func (p *planner) planField(f reflect.StructField) step {
 	}
 }
 
-// planElement also returns the size up to which a collection is looked at. A time can lose the name
-// of its zone, and nothing in the JSON would show that later, so all times are looked at.
+// planElement also returns the size up to which a collection is looked at. Elements with times or
+// references are always looked at, because nothing in the JSON would show later what they have lost.
 func (p *planner) planElement(t reflect.Type) (settle step, most int) {
 	before := *p
+	p.inElement = true
 	settle = p.plan(t)
-	switch {
-	case p.references > before.references:
-		return p.refuse(), 0
-	case p.times > before.times:
+	p.inElement = before.inElement
+	if p.changes > before.changes {
 		return settle, math.MaxInt
 	}
 	return settle, fewElements
@@ -221,7 +232,7 @@ func (p *planner) planEntries(t reflect.Type) step {
 			if checkKey != nil && !checkKey(key, m) || settle != nil && !settle(element, m) {
 				return false
 			}
-			if most > fewElements { // Only times are changed.
+			if most > fewElements { // The step may have changed the element.
 				v.SetMapIndex(key, element)
 			}
 		}
