@@ -51,7 +51,7 @@ func ask[T any](route Keyed[T]) (told keyedRoute) {
 
 // withoutRouter returns a route that does what ByKey does, without a Record, a Router or a name to check for each record. It leaves large records,
 // and wrong keys and names, to the general route.
-func withoutRouter[T any](t statefun.Type[T], functions []statefun.TypeName, general ingress.Route) ingress.Route {
+func withoutRouter[T any](t statefun.Type[T], decode func([]byte) (T, error), functions []statefun.TypeName, general ingress.Route) ingress.Route {
 	if _, _, err := t.Name().Split(); err != nil {
 		return general
 	}
@@ -69,7 +69,7 @@ func withoutRouter[T any](t statefun.Type[T], functions []statefun.TypeName, gen
 			return general(r, to)
 		}
 		if !takesAll {
-			if _, err := t.Decode(r.Value); err != nil {
+			if _, err := decode(r.Value); err != nil && blamesValue(err) { // After other errors the function tries again.
 				return err
 			}
 		}

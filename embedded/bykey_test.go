@@ -25,7 +25,7 @@ func compareByKey[T any](t *testing.T, values statefun.Type[T]) {
 	t.Helper()
 	samples := [][]byte{nil, {}, []byte("12"), []byte("é"), []byte("\xff"), bytes.Repeat([]byte("1"), argumentKept)}
 	for _, functions := range [][]statefun.TypeName{{"a/b"}, {"a/b", "c/d/e", "a/b"}, {"a/b", "/f"}, {"a/\xff"}} {
-		quick, general := Topics("a/in", values, ByKey[T](functions...), "in").source().route, throughRouter(values, Route[T](ByKey[T](functions...)))
+		quick, general := Topics("a/in", values, ByKey[T](functions...), "in").source().route(nil), throughRouter(values.Name(), decoderOf(values, nil), Route[T](ByKey[T](functions...)))
 		for i := range len(samples) * len(samples) {
 			r := &kgo.Record{Key: samples[i/len(samples)], Value: samples[i%len(samples)]}
 			if got, want := routed(quick, r), routed(general, r); got != want {
@@ -44,7 +44,7 @@ func TestByKeyDoesTheSameWithoutARouter(t *testing.T) {
 }
 
 func TestByKeyAllocatesOnlyTheID(t *testing.T) {
-	route := Topics("a/in", statefun.Bytes("a/raw"), ByKey[[]byte]("a/b"), "in").source().route
+	route := Topics("a/in", statefun.Bytes("a/raw"), ByKey[[]byte]("a/b"), "in").source().route(nil)
 	r := &kgo.Record{Key: []byte("key"), Value: []byte("value")}
 	const most = 2 // under the race detector, pools forget
 	if n := testing.AllocsPerRun(1000, func() { _ = route(r, func(protocol.Address, []byte) {}) }); n > most {
@@ -60,7 +60,7 @@ func TestAKeyedAroundByKeySeesEachRecord(t *testing.T) {
 		}
 		return byKey(r, to)
 	}), "in").source()
-	if got := routed(s.route, &kgo.Record{Key: []byte("k"), Value: []byte("drop")}); got != "<nil>" || !slices.Equal(s.targets, []statefun.TypeName{"a/b"}) {
+	if got := routed(s.route(nil), &kgo.Record{Key: []byte("k"), Value: []byte("drop")}); got != "<nil>" || !slices.Equal(s.targets, []statefun.TypeName{"a/b"}) {
 		t.Errorf("the route has the targets %q, and has made %s of a record that it drops", s.targets, got)
 	}
 }

@@ -33,7 +33,7 @@ func (d *draft) module(a *App) (*module.Module, error) {
 	o := &a.options
 	reads, writes := d.properties(o.Properties, a.at)
 	for _, s := range d.sources {
-		d.ingress(s, reads)
+		d.ingress(s, reads, a.log)
 	}
 	for i := range d.parts.Egresses {
 		d.parts.Egresses[i].Properties = writes

@@ -49,14 +49,15 @@ func Sink[T any](app *App, id statefun.TypeName, t statefun.Type[T], deliver fun
 			d.add(at, fmt.Sprintf("sink %q: the type of its values is missing", id), "make it with statefun.JSON, Protobuf, Bytes or NewType")
 		}
 		d.parts.Sinks = append(d.parts.Sinks, module.Sink{ID: parsed, Position: at})
+		decode := decoderOf(t, app.log)
 		d.sinks[parsed] = outbox.Callback(func(ctx context.Context, item outbox.Item) error {
 			if !app.callbacks.enter() {
 				return ErrStopped
 			}
 			defer app.callbacks.leave()
-			v, err := decodeDelivery(t, item)
+			v, err := decodeDelivery(t.Name(), decode, item)
 			if err != nil {
-				return &outbox.Refusal{Reason: "undecodable", Certain: true, Err: err}
+				return err
 			}
 			return deliver(ctx, v)
 		})
@@ -72,18 +73,25 @@ func Refuse(err error) error {
 	return &outbox.Refusal{Reason: "refused", Certain: true, Err: err}
 }
 
-func decodeDelivery[T any](t statefun.Type[T], item outbox.Item) (d Delivery[T], err error) {
+func undecodable(err error) error {
+	return &outbox.Refusal{Reason: "undecodable", Certain: true, Err: err}
+}
+
+// decodeDelivery refuses a value that can never be read. After another error the value is tried again.
+func decodeDelivery[T any](expected statefun.TypeName, decode func([]byte) (T, error), item outbox.Item) (d Delivery[T], err error) {
 	r, err := outbox.ParseRecord(item.Payload)
 	if err != nil {
-		return d, err
+		return d, undecodable(err)
 	}
-	if typename := statefun.TypeName(r.Key); typename != t.Name() {
-		return d, fmt.Errorf("the value is of type %q, and the sink expects %q", typename, t.Name())
+	if typename := statefun.TypeName(r.Key); typename != expected {
+		return d, undecodable(fmt.Errorf("the value is of type %q, and the sink expects %q", typename, expected))
 	}
 	d = Delivery[T]{ID: item.ID, Sender: item.Sender, Since: item.Since}
 	for _, h := range r.Headers {
 		d.Headers = append(d.Headers, statefun.Header{Key: h.Key, Value: h.Value})
 	}
-	d.Value, err = t.Decode(r.Value)
+	if d.Value, err = decode(r.Value); blamesValue(err) {
+		err = undecodable(err)
+	}
 	return d, err
 }

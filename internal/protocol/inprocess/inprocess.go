@@ -4,6 +4,7 @@ package inprocess
 
 import (
 	"context"
+	"log/slog"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
@@ -19,3 +20,8 @@ type Function = func(ctx context.Context, r *protocol.Request, a *protocol.Answe
 
 // Of returns the Function of a *statefun.Handler. Package statefun sets it when the program starts.
 var Of func(handler any) Function
+
+// DecoderOf returns a func([]byte) (T, error) for a statefun.Type[T], which reads a value by the rules
+// of messages. Type.Decode has the stricter rules of states. If the value is at fault, the error has a
+// *statefun.InvalidMessageError in its chain. Package statefun sets DecoderOf when the program starts.
+var DecoderOf func(t any, log *slog.Logger) any
