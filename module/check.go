@@ -38,7 +38,9 @@ func (r *reader) check() {
 	r.keepDeployed()
 	if len(r.module.Endpoints) > 0 && !r.lostEndpoints { // else a target may be that of one that is wrong
 		r.checkTargets()
+		r.checkSpelling()
 	}
+	r.checkRepeatedTargets()
 }
 
 // add says where a missing part can be added.
@@ -187,6 +189,9 @@ func (r *reader) checkRoutesTo(in Ingress) {
 
 func (r *reader) checkTopicTargets(t IngressTopic, patterns []string) {
 	for i, fn := range t.Targets {
+		if fn.Name == "*" && r.serves(fn) {
+			r.warn(t.Position, fmt.Sprintf("target %s of topic %s is no pattern here: its records go to one function with the name *", fn, t.Topic), "list each function")
+		}
 		if r.serves(fn) {
 			continue
 		}
@@ -196,6 +201,33 @@ func (r *reader) checkTopicTargets(t IngressTopic, patterns []string) {
 		}
 		r.warn(at, fmt.Sprintf("no endpoint serves target %s of topic %s: invalidRecordHandling applies to its records (%s)",
 			fn, t.Topic, t.Invalid.Type), r.nearest(fn.String(), patterns))
+	}
+}
+
+// checkRepeatedTargets warns of a function that gets the same message twice for each record, as it does after a line was copied.
+func (r *reader) checkRepeatedTargets() {
+	type delivery struct {
+		cluster, topic, types string
+		id                    RecordPart
+		format                Format
+		to                    TypeName
+	}
+	first := map[delivery]TypeName{}
+	for _, in := range r.module.Ingresses {
+		for _, t := range in.Topics {
+			d := delivery{strings.Join(in.OtherCluster, ","), t.Topic, fmt.Sprint(t.ValueType, t.TypeFrom, t.Types), t.ID, t.Format, TypeName{}}
+			for _, d.to = range t.Targets {
+				switch other, twice := first[d]; {
+				case !twice:
+					first[d] = in.ID
+				case other == in.ID:
+					r.warn(t.Position, fmt.Sprintf("topic %s has the target %s twice, which gets each record twice", t.Topic, d.to), "name it once")
+				default:
+					r.warn(t.Position, fmt.Sprintf("ingresses %s and %s both send topic %s to %s, which gets each record twice", other, in.ID, t.Topic, d.to),
+						"check the topics and targets of both")
+				}
+			}
+		}
 	}
 }
 
@@ -225,12 +257,17 @@ func (r *reader) checkRoutes(in Ingress, t IngressTopic, patterns []string) {
 // nearest is didYouMean for names of the module, of which there may be many. It gives no more hints when it has looked at a great
 // number of them.
 func (r *reader) nearest(name string, known []string) string {
-	const most = 300_000
-	r.compared += len(known)
-	if r.compared > most {
+	if !r.mayCompare(len(known)) {
 		return ""
 	}
 	return didYouMean(name, known)
+}
+
+// mayCompare counts the names that a hint is about to look at, and reports whether that is within the bound.
+func (r *reader) mayCompare(names int) bool {
+	const most = 300_000
+	r.compared += names
+	return r.compared <= most
 }
 
 func (r *reader) serves(fn protocol.TypeName) bool {

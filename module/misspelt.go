@@ -1,0 +1,116 @@
+package module
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// An endpoint such as shop/* serves every name, also a misspelt one. The only evidence is then that
+// the module has almost the same name in a place that is more likely to be right.
+
+// An evidence says how likely the name in a key is to be right.
+type evidence int
+
+const (
+	ofSetting  evidence = iota // of timers or recording: a wrong name changes nothing that one sees at once
+	ofReaches                  // the same, but reaches is where functions without a topic are listed
+	ofTarget                   // of a topic, a schedule or web clients: calls of a wrong name fail
+	ofEndpoint                 // or generated from the code
+)
+
+// A mention is a place at which the module names a function.
+type mention struct {
+	function TypeName
+	evidence evidence
+	key      string
+	at       Position
+}
+
+func (r *reader) mentions() (all []mention) {
+	m := r.module
+	add := func(e evidence, key string, at Position, functions ...TypeName) {
+		for _, fn := range functions {
+			if fn.Name != "*" && r.serves(fn) { // The other names have their warning.
+				all = append(all, mention{fn, e, key, at})
+			}
+		}
+	}
+	generated := m.isGenerated()
+	unlessGenerated := func(e evidence, part, key string) evidence {
+		if generated && !slices.Contains(r.deployed, partKey{part, key}) {
+			return ofEndpoint
+		}
+		return e
+	}
+	for _, e := range m.Endpoints {
+		add(ofEndpoint, "", e.Position, TypeName(e.Functions))
+	}
+	for _, in := range m.Ingresses {
+		if in.Routed {
+			add(ofTarget, "ingress "+in.ID.String(), in.Position, in.RoutesTo...)
+		}
+		for _, t := range in.Topics {
+			add(unlessGenerated(ofTarget, partTopic+t.Topic, "targets"), "targets of topic "+t.Topic, t.Position, t.Targets...)
+			add(unlessGenerated(ofReaches, partTopic+t.Topic, "reaches"), "reaches of topic "+t.Topic, t.Position, t.Reaches...)
+		}
+	}
+	for _, in := range m.HTTPIngresses {
+		for _, f := range in.Functions {
+			add(unlessGenerated(ofTarget, partWeb+f.Function.String(), "function"), "the HTTP ingress", f.Position, f.Function)
+		}
+	}
+	for _, s := range m.Schedules {
+		add(unlessGenerated(ofTarget, partSchedule+s.ID.String(), "function"), "schedule "+s.ID.String(), s.Position, s.Function)
+	}
+	for _, t := range m.Timers {
+		add(ofSetting, "the timers document", t.Position, t.Function)
+		add(ofSetting, "timesOut of "+t.Function.String(), t.Position, t.TimesOut...)
+	}
+	if a := &m.Application; a.Recording != nil {
+		for _, p := range a.Recording.Functions {
+			add(ofSetting, "recording.functions", a.Position, TypeName(p))
+		}
+	}
+	return all
+}
+
+// checkSpelling warns of a name for which there is less evidence than for a name that is almost the same.
+func (r *reader) checkSpelling() {
+	all := r.mentions()
+	best, count := map[TypeName]evidence{}, map[TypeName]int{}
+	var names []TypeName
+	for _, m := range all {
+		if count[m.function]++; count[m.function] == 1 {
+			names = append(names, m.function)
+		}
+		best[m.function] = max(best[m.function], m.evidence)
+	}
+	for _, m := range all {
+		fn := m.function
+		if best[fn] == ofEndpoint || count[fn] > 1 && best[fn] > ofSetting || !r.mayCompare(len(names)) {
+			continue
+		}
+		meant := slices.IndexFunc(names, func(other TypeName) bool {
+			likelier := best[other] > best[fn] || best[other] == best[fn] && count[other] > count[fn]
+			return likelier && isSlipOf(fn, other)
+		})
+		if meant >= 0 {
+			r.warn(m.at, fmt.Sprintf("%s names %s, which may be misspelt: the endpoint %s/* takes any name", m.key, fn, fn.Namespace),
+				fmt.Sprintf("did you mean %q? If both exist, an endpoint of its own for %s ends this warning", names[meant], fn))
+		}
+	}
+}
+
+// isSlipOf reports whether a name is another one with a slip of the pen. Names that are numbered, such
+// as step1 and step2, or have a prefix, such as lock and unlock, differ on purpose.
+func isSlipOf(fn, other TypeName) bool {
+	const mostSlips = 2
+	a, b := strings.ToLower(fn.Name), strings.ToLower(other.Name)
+	isNumbered := a != b && strings.TrimFunc(a, isCounter) == strings.TrimFunc(b, isCounter)
+	hasPrefix := len(a) > len(b)+1 && strings.HasSuffix(a, b) || len(b) > len(a)+1 && strings.HasSuffix(b, a)
+	return fn.Namespace == other.Namespace && !isNumbered && !hasPrefix && Nearest(a, []string{b}) != "" && editDistance(a, b) <= mostSlips
+}
+
+func isCounter(c rune) bool { return unicode.IsDigit(c) || c == '-' || c == '_' }
