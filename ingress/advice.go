@@ -24,6 +24,8 @@ type advice struct {
 	simple     bool        // some values have one of the SDKs' types
 	taken      [][]byte    // the types that are not skipped, as records name them
 
+	ignoresKeys bool // a route chooses the ids, so the key need not be one
+
 	untyped atomic.Int64 // counts the records that name no type
 	records atomic.Int64 // counts the records that have become messages
 
@@ -44,7 +46,7 @@ const (
 // It may be called from several goroutines.
 func (d *Decoder) Advise(give func(about, advice string)) {
 	d.advice.give = give
-	d.advice.key.Store(d.topic.Format.Key == "" && d.topic.Routes == nil && d.topic.ID.IsZero())
+	d.advice.key.Store(d.topic.Format.Key == "" && !d.advice.ignoresKeys && d.topic.ID.IsZero())
 	d.advice.value.Store(d.topic.Format.Value == "")
 	d.advice.fields.Store(d.topic.Format.Value == module.ValueRegistry)
 	d.advice.simple = slices.ContainsFunc(d.topic.ValueTypes(), protocol.IsSimpleType)

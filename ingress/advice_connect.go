@@ -33,7 +33,7 @@ func (a *advice) lookAtConnect(t *module.IngressTopic, r *kgo.Record, value []by
 	if a.give == nil || !isSample(&a.records) {
 		return
 	}
-	if t.Routes == nil && (t.ID.IsZero() || t.ID.KeyField != "") {
+	if !a.ignoresKeys && (t.ID.IsZero() || t.ID.KeyField != "") {
 		a.lookAtConnectKey(t, r)
 	}
 	switch t.Format.Value {

@@ -3,18 +3,21 @@ package ingress
 import (
 	"cmp"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
 // A Route is the program's own code in the place of targets: it calls to once for each message that is made of a record,
 // in their order, or not at all. argument is an encoded TypedValue; it is copied. An error or a panic makes the record an
 // invalid one, whatever was sent before it. Records without a key or a value come too. A Route is called from several
-// goroutines at once, keeps nothing of the record, and calls to only before it returns.
+// goroutines at once, keeps nothing of the record, and calls to only before it returns. If the topic has formats, the key and the
+// value of the record are what these make of them.
 type Route func(r *kgo.Record, to func(target protocol.Address, argument []byte)) error
 
 // RouteBy lets route say where the records go, before the first one is decoded.
@@ -38,15 +41,25 @@ var passages = sync.Pool{New: func() any {
 	return r
 }}
 
-// called appends an envelope for each message that the program makes of a record.
-func (d *Decoder) called(dst []protocol.Envelope, r *kgo.Record) ([]protocol.Envelope, error) {
-	carried, err := d.carried(r, "")
+// called appends an envelope for each message that the program makes of a record. The value is that of valueOf.
+func (d *Decoder) called(dst []protocol.Envelope, r *kgo.Record, value []byte) (_ []protocol.Envelope, err error) {
+	given, schemaName := r, ""
+	if d.topic.Format != (module.Format{}) {
+		if given, schemaName, err = d.formatted(r, value); err != nil {
+			return dst, err
+		}
+	}
+	carried, err := d.carried(r, schemaName)
 	if err != nil {
 		return dst, err
 	}
+	if !d.topic.Own && given.Value != nil { // The program knows the format of what it has appended.
+		d.advice.look(r, d.valueType.name)
+		d.advice.lookAtConnect(d.topic, r, given.Value)
+	}
 	before, one := len(dst), passages.Get().(*passage)
 	one.decoder, one.record, one.dst, one.carried = d, r, dst, carried
-	err = d.call(r, one.to)
+	err = d.call(given, one.to)
 	dst, err = one.dst, cmp.Or(err, one.wrong)
 	*one = passage{to: one.to}
 	passages.Put(one)
@@ -55,6 +68,37 @@ func (d *Decoder) called(dst []protocol.Envelope, r *kgo.Record) ([]protocol.Env
 		return dst[:before], err
 	}
 	return dst, nil
+}
+
+// formatted returns a copy of a record with the key and the value that its formats make of them.
+func (d *Decoder) formatted(r *kgo.Record, value []byte) (_ *kgo.Record, schemaName string, err error) {
+	copied := *r
+	if r.Key != nil && d.topic.Format.Key != "" {
+		id, err := d.id(r)
+		if err != nil {
+			return nil, "", err
+		}
+		copied.Key = []byte(id)
+	}
+	var doc document
+	switch {
+	case value == nil && d.topic.Tombstones == module.TombstonesNull:
+		value = slices.Clone(jsonNull)
+	case value == nil:
+		copied.Value = nil
+		return &copied, "", nil
+	case d.topic.Format.Value == module.ValueRegistry:
+		_, value, err = d.schemaValue(r, d.valueType.name, &doc, new([]byte))
+	case d.valueType.convert != nil:
+		value, err = d.valueType.convert(value)
+	}
+	if err != nil {
+		return nil, "", d.undecodable(r, "its value cannot become a "+d.valueType.name, err)
+	}
+	if copied.Value = value; value == nil { // A zero of a simple type has no bytes, and is no tombstone.
+		copied.Value = []byte{}
+	}
+	return &copied, doc.name, nil
 }
 
 // add takes a message of the route.
