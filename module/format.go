@@ -152,19 +152,27 @@ func (o *object) javaFormats() {
 	}
 }
 
-// checkValueType warns of a simple type whose producers may not know that its values are protobuf messages. Saying what
-// they write silences it.
+// checkValueType warns of the type in a file. programTopic warns of the type that a program gives.
 func (f field) checkValueType(format ValueFormat) {
 	text, ok := f.yaml.(*ast.StringNode)
-	if !ok || !strings.HasPrefix(text.Value, protocol.SimpleTypes+"/") {
+	if !ok || f.source.program != nil {
 		return
 	}
-	switch {
-	case !protocol.IsSimpleType(text.Value):
-		f.r.warn(f.node.at, f.named(fmt.Sprintf("%s is not a type of the SDKs: use %s", text.Value, choice(protocol.SimpleTypeNames()))),
-			didYouMean(text.Value, protocol.SimpleTypeNames()))
-	case format == "":
-		f.r.warn(f.node.at, f.named(fmt.Sprintf("a function reads %s from a protobuf message, not from plain text", text.Value)),
-			"write valueFormat: text or json when the producers send that, protobuf when they use the types of an SDK")
+	const wayOut = "write valueFormat: text or json when the producers send that, protobuf when they use the types of an SDK"
+	if message, hint := valueTypeWarning(text.Value, format, wayOut); message != "" {
+		f.r.warn(f.node.at, f.named(message), hint)
 	}
+}
+
+// valueTypeWarning warns of a simple type whose producers may not know that its values are protobuf messages. Saying what
+// they write silences it, and wayOut tells the reader how. The message is empty if there is no warning.
+func valueTypeWarning(valueType string, format ValueFormat, wayOut string) (message, hint string) {
+	switch {
+	case !strings.HasPrefix(valueType, protocol.SimpleTypes+"/"):
+	case !protocol.IsSimpleType(valueType):
+		return fmt.Sprintf("%s is not a type of the SDKs: use %s", valueType, choice(protocol.SimpleTypeNames())), didYouMean(valueType, protocol.SimpleTypeNames())
+	case format == "":
+		return fmt.Sprintf("a function reads %s from a protobuf message, not from plain text", valueType), wayOut
+	}
+	return "", ""
 }

@@ -68,6 +68,10 @@ func (n node) isText() bool { return n.kind() == "text" }
 func (n node) text() (string, bool) {
 	switch v := n.yaml.(type) {
 	case *ast.StringNode:
+		if n.source.program != nil { // A program has no placeholders.
+			n.r.filled = nil
+			return v.Value, true
+		}
 		n.checkQuotes(v.Value)
 		return n.fill(v.Value)
 	case *ast.LiteralNode:

@@ -79,6 +79,7 @@ func (o *object) need(key, example string) {
 	case o.has(key):
 	case o.fields[key].removes:
 		o.fields[key].report("the key is required, so an override cannot remove it", "give it a value, or leave it out")
+	case o.source.program != nil: // A route stands for targets, for example.
 	case example == "":
 		o.report(fmt.Sprintf("missing key %q", key), o.misspelt(key))
 	default:

@@ -13,9 +13,9 @@ import (
 // its own file and line, the readers of the kinds know nothing of overrides, and a value that is replaced is never read: its placeholders
 // need not be set.
 
-// orOverride ends the hint for a part that is declared twice. Programs and the legacy formats have no overrides.
+// orOverride ends the hint for a part that is declared twice. The legacy formats, and programs without files, have no overrides.
 func (r *reader) orOverride() string {
-	if r.parts || r.version != "" {
+	if len(r.loaded) == 0 || r.version != "" {
 		return ""
 	}
 	return "; to change single keys, write override in the place of spec"
@@ -105,8 +105,8 @@ func (r *reader) attachOverrides(components []*component) {
 func (list *candidates) find(override *component) *component {
 	id := identityOf(override.kind)
 	given := override.spec.object().has(id.key)
-	if len(list.all) == 1 && (id.changeable || !given) {
-		return list.all[0]
+	if only := list.only(); only != nil && (id.changeable || !given) {
+		return only
 	}
 	for _, c := range list.all[len(list.names):] {
 		list.names = append(list.names, id.of(c.spec))
@@ -117,6 +117,18 @@ func (list *candidates) find(override *component) *component {
 	}
 	override.spec.identifiedBy = id.key
 	return list.all[i]
+}
+
+// only returns the one document that the files have or, if they have none, the one of the program. Otherwise it returns nil.
+func (list *candidates) only() *component {
+	meant := list.all
+	if i := slices.IndexFunc(meant, func(c *component) bool { return c.spec.source.program == nil }); i >= 0 {
+		meant = meant[i:] // Those of the program come first.
+	}
+	if len(meant) != 1 {
+		return nil
+	}
+	return meant[0]
 }
 
 // explain notes why an override has no document.

@@ -29,39 +29,47 @@ type Sink struct {
 	Position
 }
 
-// Assemble is Load for a program: files and parts are checked as one module. There may be no files. The error is of type
-// Errors and has all problems of both.
+// Assemble is Load for a program: files and parts are checked as one module, and overrides in the files change parts too. There
+// may be no files. The error is of type Errors and has all problems of both.
 func Assemble(files []string, parts Parts, opt Options) (*Module, error) {
 	r := newReader(opt)
+	docs := r.offerToOverrides(&parts)
 	r.readAll(files)
-	r.program(parts)
+	r.program(parts, docs)
 	return r.finish()
 }
 
 // program takes in what a program declares. The rules and the defaults are those of files.
-func (r *reader) program(p Parts) {
+func (r *reader) program(p Parts, docs programDocuments) {
 	r.problems, r.at = append(r.problems, p.Problems...), p.At
 	r.parts = p.Application != nil || len(p.Endpoints)+len(p.Ingresses)+len(p.Egresses)+len(p.Sinks)+len(p.Problems) > 0
 	if len(r.loaded) == 0 && !r.parts {
 		r.report(Position{}, "the application is empty", "declare a function and an ingress, or name a module.yaml")
 	}
-	if p.Application != nil {
+	if docs.application.isOverridden() {
+		r.readComponent(docs.application)
+	} else if p.Application != nil {
 		r.programApplication(*p.Application)
 	}
 	endpoints, ingresses := r.module.Endpoints, r.module.Ingresses
-	for _, e := range p.Endpoints {
-		r.programEndpoint(e)
-	}
-	for _, in := range p.Ingresses {
-		r.programIngress(in)
-	}
+	takeIn(p.Endpoints, docs.endpoints, r.programEndpoint, r.overriddenEndpoint)
+	takeIn(p.Ingresses, docs.ingresses, r.programIngress, r.overriddenIngress)
 	r.lostEndpoints = r.lostEndpoints || p.LostEndpoints || len(r.module.Endpoints) < len(endpoints)+len(p.Endpoints)
 	r.lostIngresses = r.lostIngresses || p.LostIngresses || len(r.module.Ingresses) < len(ingresses)+len(p.Ingresses)
-	for _, e := range p.Egresses {
-		r.programEgress(e)
-	}
+	takeIn(p.Egresses, docs.egresses, r.programEgress, r.overriddenEgress)
 	for _, s := range p.Sinks {
 		r.programSink(s)
+	}
+}
+
+// takeIn gives each part to plain or, if an override names its document, to overridden.
+func takeIn[T any](parts []T, docs []*component, plain func(T), overridden func(*component, T)) {
+	for i, part := range parts {
+		if docs[i].isOverridden() {
+			overridden(docs[i], part)
+		} else {
+			plain(part)
+		}
 	}
 }
 

@@ -70,6 +70,7 @@ func (r *reader) programTopic(in *Ingress, t *IngressTopic) {
 	if t.Format.Value != "" {
 		r.blame(t.Position, part+": valueFormat", checkWord(string(t.Format.Value), valueFormats))
 	}
+	r.programValueType(part, t)
 	t.Tombstones = cmp.Or(t.Tombstones, TombstonesInvalid)
 	r.blame(t.Position, part+": tombstones", checkWord(t.Tombstones, tombstoneWords))
 	for _, fn := range t.Targets {
@@ -89,6 +90,21 @@ func (r *reader) programTopic(in *Ingress, t *IngressTopic) {
 		r.warn(t.Position, fmt.Sprintf("topic %s has no targets: its records are read and dropped", t.Topic), "")
 	case slices.Contains(t.ValueTypes(), ""):
 		blame(fmt.Errorf("topic %s has targets and no type of its values", t.Topic))
+	}
+}
+
+// programValueType is checkValueType for a topic of a program.
+func (r *reader) programValueType(part string, t *IngressTopic) {
+	const wayOut = "use statefun.Text or statefun.JSON when the producers send that; " +
+		"when they use the types of an SDK, override the ingress with valueFormat: protobuf in a file of Options.Modules"
+	format := t.Format.Value
+	if t.Own { // The program encodes these values itself.
+		format = ValueProtobuf
+	}
+	for _, valueType := range t.ValueTypes() {
+		if message, hint := valueTypeWarning(valueType, format, wayOut); message != "" {
+			r.warn(t.Position, part+": "+message, hint)
+		}
 	}
 }
 

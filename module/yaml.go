@@ -25,10 +25,15 @@ type source struct {
 	file        string
 	linesBefore int
 	overrides   bool // the document has override in the place of spec
+	// program is the line of a Go program for which the document stands; nil: it is in a file.
+	program *Position
 }
 
 // position returns where a node begins, and the given place when that is not known.
 func (s *source) position(n ast.Node, otherwise Position) Position {
+	if s.program != nil {
+		return *s.program
+	}
 	// The token of a mapping is its first colon; its first key is where people look.
 	switch v := n.(type) {
 	case *ast.MappingNode:
