@@ -29,6 +29,7 @@ func Go[T any, R Routing[T]](id statefun.TypeName, t statefun.Type[T], route R) 
 
 // OnInvalid says what becomes of records that cannot be routed: [DeadLetter], which is so without it, [Skip] or [Fail].
 func (in *GoIngress[T]) OnInvalid(p Policy) *GoIngress[T] {
+	in.src.given.note("OnInvalid")
 	in.src.invalid = p
 	return in
 }

@@ -26,6 +26,7 @@ type batchTarget struct {
 //	embedded.Topics("shop/in", orderType, embedded.ByKey[Order](), "orders").InBatches("shop/store", 1000, time.Second)
 func (in *TopicIngress) InBatches(function statefun.TypeName, size int, wait time.Duration) *TopicIngress {
 	s := &in.src
+	s.given.note("InBatches for " + string(function))
 	s.batches = append(s.batches, batchTarget{module.Batch{Size: size, Wait: wait}, function})
 	if !slices.Contains(s.targets, function) {
 		s.targets = append(s.targets, function)
@@ -33,8 +34,8 @@ func (in *TopicIngress) InBatches(function statefun.TypeName, size int, wait tim
 	return in.ForwardHeaders()
 }
 
-// batches makes the module name the targets of an ingress, in place of its route. A route could
-// skip a record now and send it when it is read again, after a database has counted it as written.
+// batches gives the topics their batches. Such an ingress has targets in place of its route. A route
+// could skip a record now and send it when it is read again, after a database has counted it as written.
 func (d *draft) batches(s *source, in *module.Ingress) {
 	if !s.onlyByKey {
 		d.add(s.at, fmt.Sprintf("ingress %q has InBatches and a route of its own", s.id), "use ByKey, which needs no function here")
@@ -45,8 +46,7 @@ func (d *draft) batches(s *source, in *module.Ingress) {
 			batches[function] = b.Batch
 		}
 	}
-	in.Routed = false
 	for i := range in.Topics {
-		in.Topics[i].Targets, in.Topics[i].Batches = in.RoutesTo, batches
+		in.Topics[i].Batches = batches
 	}
 }

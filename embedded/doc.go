@@ -27,7 +27,7 @@
 //		app.Function(statefun.Function{Type: "example/greeter", States: []statefun.State{visits}, Invoke: greet})
 //		app.Egress("example/greets")
 //
-//		ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt)
+//		ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 //		defer cancel()
 //		if err := app.Run(ctx); err != nil {
 //			log.Fatal(err)
@@ -37,9 +37,9 @@
 // # The builder
 //
 // [New] names an application; its methods say what it consists of, and [App.Run] runs it. The builder returns no errors:
-// Run tells all that is wrong with it together, each problem with the file and line of the call at fault. A module.yaml
-// ([Options].Modules) can be loaded beside what the program declares itself. Nothing is global, so a program may run several
-// applications.
+// Run tells all that is wrong with it together, each problem with the file and line of the call at fault, and logs a warning for
+// what is probably a mistake. A module.yaml ([Options].Modules) can add to what the program declares, and override its keys. Nothing
+// is global, so a program may run several applications.
 //
 // # Ingresses
 //

@@ -17,23 +17,27 @@ import (
 // draft is what a program has declared so far, and what is wrong with it.
 type draft struct {
 	problems
+	warnings  problems
 	parts     module.Parts
 	functions []statefun.Function
 	sources   []*source
+	declared  map[protocol.TypeName]*source // those of the sources that have become parts
 	routes    map[protocol.TypeName]ingress.Route
 	sinks     map[protocol.TypeName]outbox.Target
 }
 
 func newDraft() *draft {
-	return &draft{routes: map[protocol.TypeName]ingress.Route{}, sinks: map[protocol.TypeName]outbox.Target{}}
+	return &draft{
+		declared: map[protocol.TypeName]*source{}, routes: map[protocol.TypeName]ingress.Route{}, sinks: map[protocol.TypeName]outbox.Target{},
+	}
 }
 
 // module makes one module of what the program and its files declare. All problems are reported together.
 func (d *draft) module(a *App) (*module.Module, error) {
 	o := &a.options
-	reads, writes := d.properties(o.Properties, a.at)
+	reads, writes := d.properties(a)
 	for _, s := range d.sources {
-		d.ingress(s, reads, a.log)
+		d.ingress(s, reads)
 	}
 	for i := range d.parts.Egresses {
 		d.parts.Egresses[i].Properties = writes
@@ -43,17 +47,28 @@ func (d *draft) module(a *App) (*module.Module, error) {
 	if o.DevBroker {
 		brokers = []string{cmp.Or(slices.Concat(o.Brokers, []string{freePort})...)}
 	}
-	return module.Assemble(o.Modules, d.parts, module.Options{
+	m, err := module.Assemble(o.Modules, d.parts, module.Options{
 		Getenv: o.getenv(), ApplicationID: a.id, Brokers: brokers, OneCluster: o.DevBroker, Check: kafka.Check, Reader: wording.Programmer,
 	})
+	if err != nil {
+		return nil, err
+	}
+	d.bindRoutes(m, a.log)
+	d.warnOfSharedTypeNames()
+	d.warnOfAdminOptions(a)
+	m.Warnings = append(m.Warnings, d.warnings...)
+	module.SortProblems(m.Warnings)
+	return m, nil
 }
 
 // properties gives each client setting to the ingresses or the egresses, or to both. One without any effect goes to the ingresses
 // alone, so that there is one warning.
-func (d *draft) properties(given map[string]string, at module.Position) (reads, writes []module.Property) {
+func (d *draft) properties(a *App) (reads, writes []module.Property) {
+	given := a.options.Properties
 	for _, key := range slices.Sorted(maps.Keys(given)) {
-		p := module.Property{Key: key, Value: given[key], Position: at}
+		p := module.Property{Key: key, Value: given[key], Position: a.at}
 		ingress, egress := kafka.For(key)
+		d.warnOfProperty(a, p, ingress && len(d.sources) > 0 || egress && len(d.parts.Egresses) > 0)
 		if ingress {
 			reads = append(reads, p)
 		}

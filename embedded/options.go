@@ -27,6 +27,8 @@ type Options struct {
 	Properties map[string]string
 
 	// Modules are module.yaml files, or folders with some, that are part of the application beside what the program declares.
+	// Their documents with override in the place of spec change what the program declares, also keys that no option sets, such as
+	// reaches, tombstones and valueFormat. They are read once, when Run starts.
 	Modules []string
 	// Getenv looks up the names of ${NAME} in modules; nil means os.LookupEnv.
 	Getenv func(name string) (string, bool)
@@ -77,7 +79,8 @@ type Options struct {
 	TimersWait time.Duration
 	// TimersWaitFor is function, the default, or application if records reach a function with timers through other functions.
 	TimersWaitFor string
-	// BacklogOrder is arrival, the default, or time to process a backlog in the order of its timestamps.
+	// BacklogOrder is "time" to process a backlog in the order of its timestamps, or "arrival". A program with timers, a TTL or
+	// windows should state it. If it is empty, the order is that of arrival, and status has a note when that may have changed a result.
 	BacklogOrder string
 	// GroupProtocol is classic, the default, or consumer for KIP-848.
 	GroupProtocol string

@@ -38,6 +38,7 @@ func (in *TopicIngress) FromTime(t time.Time) *TopicIngress {
 }
 
 func (in *TopicIngress) from(s module.Startup) *TopicIngress {
+	in.src.given.note("the start (FromEarliest, FromGroupOffsets or FromTime)")
 	in.src.startup = s
 	return in
 }
@@ -45,6 +46,7 @@ func (in *TopicIngress) from(s module.Startup) *TopicIngress {
 // OnInvalid says what becomes of records that cannot be decoded or routed: [DeadLetter], which is so without it, [Skip]
 // or [Fail].
 func (in *TopicIngress) OnInvalid(p Policy) *TopicIngress {
+	in.src.given.note("OnInvalid")
 	in.src.invalid = p
 	return in
 }

@@ -1,0 +1,76 @@
+package embedded
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/statefun"
+)
+
+func TestLikelyMistakesOfDeclarationsGetOneWarning(t *testing.T) {
+	type placed struct{ ID string }
+	type refunded struct{ ID string }
+	raw, keyed := statefun.Bytes("a/raw"), ByKey[[]byte]("a/order")
+	nothing := func(*statefun.Context, statefun.Message) error { return nil }
+	ingresses := func(all ...Ingress) func(*App) {
+		return func(a *App) {
+			for _, in := range all {
+				a.Ingress(in)
+			}
+		}
+	}
+	properties := func(key, value string) func(*App) {
+		return func(a *App) { a.options.Properties = map[string]string{key: value} }
+	}
+	for _, c := range []struct {
+		declare func(*App)
+		want    string // empty: the declaration is right
+	}{
+		{ingresses(Topics("a/x", statefun.String, ByKey[string]("a/order"), "x", "y")), "not from plain text (use statefun.Text"},
+		{ingresses(Topics("a/x", statefun.Int64, func(Record[int64], *Router) error { return nil }, "x")), "reads io.statefun.types/long from a protobuf message"},
+		{ingresses(Go("a/x", statefun.String, ByKey[string]("a/order"))), ""},
+		{ingresses(Topics("a/x", statefun.Text("io.statefun.types/str"), ByKey[string]("a/order"), "x")), "is not a type of the SDKs"},
+		{ingresses(Topics("a/x", statefun.Bytes("raw"), keyed, "x")), `ingress "a/x": no value of its type can be sent`},
+		{ingresses(Topics("a/x", raw, ByKey[[]byte]("a/order", "a/order"), "x")), "has the target a/order twice"},
+		{ingresses(Topics("a/x", raw, keyed, "in")), "ingresses a/in and a/x both send topic in to a/order"},
+		{ingresses(Topics("a/x", raw, ByKey[[]byte]("a/audit"), "in")), ""},
+		{ingresses(Topics("a/x", raw, ByKey[[]byte]("a/ordre"), "x")), `did you mean "a/order"?`},
+		{ingresses(Topics("a/x", raw, ByKey[[]byte]("a/*"), "x")), "is no pattern here"},
+		{ingresses(Topics("a/x", raw, keyed, "x").FromEarliest().FromGroupOffsets()), "FromTime) is given 2 times"},
+		{ingresses(Go("a/x", raw, keyed).OnInvalid(Fail).OnInvalid(Skip)), "OnInvalid is given 2 times"},
+		{ingresses(Topics("a/x", raw, ByKey[[]byte](), "x").InBatches("a/store", 5, 0).InBatches("a/store", 9, time.Second)), "InBatches for a/store is given 2 times"},
+		{ingresses(Topics("a/x", raw, ByKey[[]byte](), "x").InBatches("a/store", 5, 0).InBatches("a/index", 9, time.Second)), ""},
+		{ingresses(Topics("a/x", statefun.JSON[placed]("a/P"), ByKey[placed]("a/order"), "x"), Go("a/y", statefun.JSON[refunded]("a/P"), ByKey[refunded]("a/order"))),
+			"both types have the name a/P"},
+		{ingresses(Topics("a/x", statefun.JSON[placed]("a/P"), ByKey[placed]("a/order"), "x"), Go("a/y", statefun.JSON[*placed]("a/P"), ByKey[*placed]("a/order"))), ""},
+		{func(a *App) { a.Remote("b/f", "http://b/", MaxAttempts(3), MaxAttempts(100)) }, `function "b/f": MaxAttempts is given 2 times`},
+		{func(a *App) { a.Remote("b/f", "http://b/", Generation2("x"), Generation2("y")) }, ""},
+		{func(a *App) {
+			Sink(a, "a/out", statefun.Text("alarm"), func(context.Context, Delivery[string]) error { return nil })
+		}, `sink "a/out": no value of its type can be sent`},
+		{properties("auto.offset.reset", "earliest"), "auto.offset.reset in Options.Properties has no effect"},
+		{properties("group.id", "other"), "group.id in Options.Properties has no effect"},
+		{properties("bootstrap.servers", "other:9092"), "bootstrap.servers in Options.Properties has no effect"},
+		{properties("compression.type", "zstd"), "declares no ingress or egress that it applies to"},
+		{properties("security.protocol", "SSL"), ""},
+		{func(a *App) { a.options.AdminTokens = "tokens" }, "Options.AdminAddr is empty"},
+	} {
+		a := New("shop", Options{Brokers: []string{"kafka:9092"}})
+		a.Function(statefun.Function{Type: "a/*", Invoke: nothing})
+		a.Function(statefun.Function{Type: "a/order", Invoke: nothing})
+		a.Ingress(Topics("a/in", raw, keyed, "in"))
+		c.declare(a)
+		m, err := a.draft.module(a)
+		if err != nil {
+			t.Errorf("%q: %v", c.want, err)
+			continue
+		}
+		got := fmt.Sprint(m.Warnings)
+		if len(m.Warnings) != min(len(c.want), 1) || !strings.Contains(got, c.want) {
+			t.Errorf("got %s, want %q", got, c.want)
+		}
+	}
+}
