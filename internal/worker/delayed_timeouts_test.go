@@ -149,7 +149,7 @@ func TestAReplierThatMakesLiveTimersLateIsNamed(t *testing.T) {
 			if late := q.lateness(q.ask("quote", 1)); late < quoteTakes-quoteTimeout {
 				t.Errorf("the timer has waited only %v for the reply", late)
 			}
-			if !q.hasNote(control.NoteSlowReply, namesQuote) || q.hasNote(control.NoteSlowReply, "test/check") || q.said.count("times_out") != 1 {
+			if !q.hasNote(control.NoteSlowReply, namesQuote) || q.hasNote(control.NoteSlowReply, "test/check") || q.said.count("timesOut") != 1 {
 				t.Error("status and one line of the log should name test/quote alone")
 			}
 		})
@@ -187,7 +187,7 @@ func TestTheWaitForRepliesInABacklogIsNotReported(t *testing.T) {
 		q.kill()
 		time.Sleep(2 * quoteTimeout)
 		q.up()
-		if q.lateness(id, due); q.said.has("times_out") {
+		if q.lateness(id, due); q.said.has("timesOut") {
 			t.Error("the wait is reported")
 		}
 	})
@@ -196,7 +196,7 @@ func TestTheWaitForRepliesInABacklogIsNotReported(t *testing.T) {
 func TestAReloadTurnsAMeantWaitIntoATimeout(t *testing.T) {
 	inBothOrders(t, "", func(t *testing.T, order string) {
 		q := newQuotes(t, quotesModule(order, "test/quote, test/f")+timesOut(""))
-		if late := q.lateness(q.ask("quote", 0)); late < quoteTakes-quoteTimeout || q.said.has("times_out") {
+		if late := q.lateness(q.ask("quote", 0)); late < quoteTakes-quoteTimeout || q.said.has("timesOut") {
 			t.Errorf("the timer has waited only %v, or the wait is reported", late)
 		}
 		q.file.change(timesOut(""), timesOut("test/quote"))

@@ -188,6 +188,7 @@ func (v *moduleVersion) Apply() {
 	}
 	w.expectFeatures(v.after)
 	w.calls.SetModule(v.after)
+	w.gate.UseModule(v.after)
 	for service, route := range v.routes {
 		service.Follow(route)
 	}

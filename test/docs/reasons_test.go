@@ -51,6 +51,7 @@ func TestTheTablesOfReasonsAreThoseOfTheCode(t *testing.T) {
 		{metrics, "| `reason` of the worker |", "internal/worker/health/waits.go", `LoopSeconds\.WithLabelValues\("(\w+)"\)`},
 		{metrics, "| `outcome` |", "internal/worker/httpin/metrics.go", `\toutcome\w+ += "(\w+)"`},
 		{"docs/reference/problems.md", "| `kind` |", "internal/admin/adminapi/status.go", `TroubleKind .json:"kind" enum:"([\w,-]+)"`},
+		{"docs/reference/problems.md", "| Note's `kind` |", "internal/control/note.go", `json:"kind" enum:"([\w,-]+)"`},
 	} {
 		want := regexp.MustCompile(`[\w-]+`).FindAllString(strings.Join(textsIn(t, c.file, c.pattern), " "), -1)
 		got := firstColumn(find(t, c.page).prose, c.head)

@@ -17,7 +17,7 @@ type Status struct {
 	Healthy     bool               `json:"healthy" doc:"Whether there is no trouble"`
 	Troubles    []Trouble          `json:"troubles" nullable:"false" doc:"The problems. Those that may cause others come first"`
 	Unknown     []string           `json:"unknown,omitempty" doc:"What could not be checked, and why. It does not count as a trouble"`
-	Notes       []control.Note     `json:"notes,omitempty" doc:"What has come out of the order of time, and cycles that slow a backlog. A note is no trouble"`
+	Notes       []control.Note     `json:"notes,omitempty" doc:"Where a backlog may have changed results, and what delays timers. A note is no trouble"`
 	Application string             `json:"application" doc:"Application id"`
 	Version     string             `json:"version" doc:"Version of the worker that answered"`
 	Partitions  int32              `json:"partitions"`

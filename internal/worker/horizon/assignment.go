@@ -10,7 +10,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// assignment is what all owners read. Only now changes between two resets.
+// assignment is what all owners read. Only now and the fields of UseModule change between two resets.
 type assignment struct {
 	Config
 	topology.Graph
@@ -21,6 +21,9 @@ type assignment struct {
 	proving     []*series       // of all horizons, or of all watermarks
 	lanes       []*series       // the one that holds each lane. The first lane has the functions that no topic names
 	laneOf      map[protocol.TypeName]int
+
+	adviser     adviser
+	statesOrder bool // the module has a backlogOrder
 
 	now, resetAt time.Time
 }

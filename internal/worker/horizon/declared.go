@@ -28,7 +28,7 @@ func DeclaredCycles(m *module.Module) (notes []module.Problem) {
 			Position: positions[f.ClosedBy[0]],
 			Message: m.Hide(fmt.Sprintf("%s is in a cycle by reaches of topic %s: if it has timers, they wait for the messages that come back, "+
 				"which slows a backlog down", f.Function, strings.Join(f.ClosedBy, " and "))),
-			Hint: "if nothing needs to wait for them, remove its last mention from reaches; in Python, give the sender sends_to=[…]",
+			Hint: m.Hide("if nothing needs to wait for them, " + newAdviser(m).onCycle(f.Function, f.ClosedBy)),
 		})
 	}
 	return notes

@@ -28,25 +28,22 @@ type slowRepliers []*slowReplier
 
 type slowReplier struct {
 	way
+	advice      string
 	longest     time.Duration
 	since, last time.Time
 }
 
-func adviceOnReplies(w way) string {
-	return fmt.Sprintf("If they need not wait, add %q to times_out=[…] of %s and generate the module again. If they must wait for all functions, "+
-		"write times_out=[]. In a module of your own, that is timesOut in a document statefun-kafka.v1/timers", w.from.String(), w.to)
-}
-
-func (list *slowRepliers) note(w way, waited time.Duration, now time.Time, log *slog.Logger) {
+func (list *slowRepliers) note(w way, waited time.Duration, now time.Time, a adviser, log *slog.Logger) {
 	*list = slices.DeleteFunc(*list, func(r *slowReplier) bool { return r.isOver(now) })
 	if i := slices.IndexFunc(*list, func(r *slowReplier) bool { return r.way == w }); i >= 0 {
 		r := (*list)[i]
 		r.longest, r.last = max(r.longest, waited), now
 		return
 	}
-	*list = append(*list, &slowReplier{way: w, longest: waited, since: now.Add(-waited), last: now})
+	advice := a.onSlowReply(w)
+	*list = append(*list, &slowReplier{way: w, advice: advice, longest: waited, since: now.Add(-waited), last: now})
 	log.Warn("timers are late, because they wait for a function that may reply",
-		"function", w.to.String(), "waits_for", w.from.String(), "remedy", adviceOnReplies(w))
+		"function", w.to.String(), "waits_for", w.from.String(), "remedy", advice)
 }
 
 func (r *slowReplier) isOver(now time.Time) bool { return now.Sub(r.last) > slowReplyShownFor }
@@ -61,7 +58,7 @@ func (list slowRepliers) notes(now time.Time) (notes []control.Note) {
 		if !r.isOver(now) {
 			notes = append(notes, control.Note{
 				Kind: control.NoteSlowReply, What: fmt.Sprintf("timers of %s wait for %s", r.to, r.from), Since: r.since,
-				Why: fmt.Sprintf("they were up to %v late, in case its messages lead to a reply", r.longest.Round(time.Second)), Advice: adviceOnReplies(r.way),
+				Why: fmt.Sprintf("they were up to %v late, in case its messages lead to a reply", r.longest.Round(time.Second)), Advice: r.advice,
 			})
 		}
 	}
@@ -77,7 +74,7 @@ func (g *Gate) watchRepliers() {
 		// A wait that has begun with these tasks is the backlog of a stop or a failover.
 		awaited, waited := g.waitOf(a)
 		if waited > slowReply && g.now.Sub(g.resetAt) > waited+slowReply && !g.isBehind(g.lanes[g.Lane(a.Function)]) {
-			g.ways.slow.note(way{from: awaited, to: a.Function}, waited, g.now, g.Log)
+			g.ways.slow.note(way{from: awaited, to: a.Function}, waited, g.now, g.adviser, g.Log)
 		}
 	}
 }

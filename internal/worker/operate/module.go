@@ -94,12 +94,13 @@ func (c *Control) reload(ctx context.Context, r control.Reload) (done control.Re
 		}
 		return done, nil
 	}
-	if len(done.Changes) == 0 || r.DryRun {
+	// To state the default order changes nothing, but the worker has to learn it to end its notes.
+	if len(done.Changes) == 0 && before.Application.BacklogOrder == after.Application.BacklogOrder || r.DryRun {
 		v.Drop()
 		return done, nil
 	}
 	err = c.revise(ctx, v, r)
-	done.Applied = err == nil
+	done.Applied = err == nil && len(done.Changes) > 0
 	return done, err
 }
 
