@@ -30,6 +30,11 @@ import (
 // serve serves the console of an application with one worker.
 func serve(t *testing.T, app *controltest.Application, who access.Config) (site string) {
 	t.Helper()
+	return serveWith(t, app, who, busy(t))
+}
+
+func serveWith(t *testing.T, app *controltest.Application, who access.Config, past *history.Recorder) (site string) {
+	t.Helper()
 	worker := app.Join("worker-0", 0, 1, 2, 3)
 	worker.Services = []control.HTTPEgress{{Egress: "shop/bank", URL: "https://bank.example.com/v1/", OpenRequests: 1}}
 	logger := slog.New(slog.DiscardHandler)
@@ -37,7 +42,7 @@ func serve(t *testing.T, app *controltest.Application, who access.Config) (site 
 	if err != nil {
 		t.Fatal(err)
 	}
-	api, err := adminapi.New(adminapi.Config{Worker: worker, Access: guard, Logger: logger, Version: "test", History: busy(t)})
+	api, err := adminapi.New(adminapi.Config{Worker: worker, Access: guard, Logger: logger, Version: "test", History: past})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,6 +14,7 @@
 //	overview.go   what is wrong; functions, workers
 //	chart.go      drawings of the last ten minutes
 //	topology.go   a drawing of what flows
+//	layers.go     the places of its boxes and arrows
 //	address.go    one address
 //	entries.go    the entries of its maps
 //	calls.go      its recorded calls
