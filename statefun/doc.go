@@ -19,8 +19,12 @@
 //	}
 //
 //	func main() {
-//		log.Fatal(statefun.Serve(context.Background(), "127.0.0.1:8000", statefun.Function{
-//			Type: "example/greeter", States: []statefun.State{visits}, Invoke: greet}))
+//		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+//		defer stop()
+//		greeter := statefun.Function{Type: "example/greeter", States: []statefun.State{visits}, Invoke: greet}
+//		if err := statefun.Serve(ctx, "127.0.0.1:8000", greeter); err != nil {
+//			log.Fatal(err)
+//		}
 //	}
 //
 // # Functions and addresses
