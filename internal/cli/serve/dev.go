@@ -91,6 +91,7 @@ func runDev(ctx context.Context, p *cli.Program, flags devFlags) error {
 	if err != nil {
 		return err
 	}
+	askForBacklogOrder(p, m)
 	files, err := flags.registry.read()
 	if err != nil {
 		return err

@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 from ._app.app import App
+from ._app.backlog_order import note_on_backlog_order
 from ._app.log import log, shortened
 from ._app.module import Addresses, write
 from ._app.reaches import notes_on_cycles
@@ -201,7 +202,7 @@ def _module(arguments: list[str]) -> None:
         raise NotFound("only a statefun_kafka.App knows its topics: write the module by hand for functions of the official SDK")
     sys.stdout.write(f"# Made by: statefun-kafka module {given.file}\n" + write(app, Addresses(given.url, given.brokers, given.web_addr)))
     sys.stdout.flush()
-    for note in notes_on_cycles(app):
+    for note in filter(None, [note_on_backlog_order(app), *notes_on_cycles(app)]):
         print(f"# note: {note}", file=sys.stderr)  # A comment keeps the module valid where both streams go into one file.
 
 
@@ -261,8 +262,12 @@ async def _develop(target: str, port: int | None, web: str, flags: list[str]) ->
         folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="statefun-kafka-"))
         module = Path(folder) / "module.yaml"
         files: dict[str, int] = {}
+        notes: set[str] = set()  # Each is logged once, and not at every save.
 
         def started(worker: Worker) -> None:
+            if (note := worker.about["note"]) and note not in notes:
+                notes.add(note)
+                log.warning("%s", note)
             # The times from before the process started stay: a file may have been saved again after it was read.
             saved = {name: files.get(name) or _saved(name) for name in worker.about["files"]}
             files.clear()

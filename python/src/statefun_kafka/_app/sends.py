@@ -23,6 +23,8 @@ class Sends:
         """Whether it sends to a function that it takes from elsewhere, such as a state or a message."""
         self.timers: set[str] = set()
         """The functions to which it sends delayed messages."""
+        self.delays = False
+        """Whether it sends a delayed message, also to a function that the code does not name."""
         self.replies = self._reads("reply")
         """Whether it sends to the caller of the message at hand."""
         self.reads_caller = self._reads("caller")
@@ -51,8 +53,11 @@ class Sends:
             name = self._function if to == owner.extended("function") or self._is_of_context(to, "function") else self._name(to)
             is_own_id = id == owner.extended("id") or self._is_of_context(id, "id")
             self.to_other_ids |= name == self._function and not is_own_id
-            if not call.keywords.keys().isdisjoint(("after", "at", "**")) and (name or is_own_id):
-                self.timers.add(name or self._function)
+            if not call.keywords.keys().isdisjoint(("after", "at", "**")):
+                # Other objects have a method send too, such as the client of a mail server.
+                self.delays |= self._is_of_context(callee, method) or is_own_id or "/" in (name or "")
+                if name or is_own_id:
+                    self.timers.add(name or self._function)
             if self._is_of_context(to, "caller", "function") or self._is_of_context(to, "caller", "[]"):
                 self.replies = True
             elif name is None and self._is_of_context(callee, method):
