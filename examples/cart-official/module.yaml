@@ -10,6 +10,7 @@ spec:
   address: 127.0.0.1:9092
   consumerGroupId: carts
   startupPosition: {type: earliest}
+  backlogOrder: time               # after an outage, carts get the same reminders as live
   topics:
     - topic: items
       valueType: example/Item      # the name of ITEM in cart.py; the values are plain JSON

@@ -5,7 +5,7 @@ from datetime import timedelta
 
 import statefun_kafka as sf
 
-app = sf.App("example")
+app = sf.App("example", backlog_order="time")
 
 
 @dataclass

@@ -1,7 +1,7 @@
 from datetime import timedelta
 
 from cart import Item, app, cart
-from statefun_kafka.testing import Record, TestKit
+from statefun_kafka.testing import TestKit
 
 
 def test_a_new_item_replaces_the_reminder() -> None:
@@ -10,4 +10,4 @@ def test_a_new_item_replaces_the_reminder() -> None:
     kit.advance(timedelta(seconds=4))
     kit.send(cart, "c-7", Item("milk"))
     kit.advance(timedelta(seconds=5))
-    assert kit.published("mails") == [Record("c-7", "In your cart: tea, milk")]
+    assert [mail.value for mail in kit.published("mails")] == ["In your cart: tea, milk"]

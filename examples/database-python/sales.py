@@ -7,7 +7,7 @@ from datetime import datetime, timedelta
 
 import statefun_kafka as sf
 
-app = sf.App("sales")
+app = sf.App("sales", backlog_order="time")
 
 TABLES = """
 CREATE TABLE IF NOT EXISTS sales (shop text, cents integer);

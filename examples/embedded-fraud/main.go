@@ -55,6 +55,7 @@ func run(ctx context.Context, out io.Writer, log *slog.Logger, script [][][]Paym
 
 // bank is the application.
 func bank(o embedded.Options, answers embedded.Ingress, patience time.Duration, ask func(context.Context, embedded.Delivery[Question]) error) *embedded.App {
+	o.BacklogOrder = "arrival" // A customer gets the whole time to answer, also about a payment from a backlog.
 	app := embedded.New("bank", o)
 	app.Ingress(answers)
 	app.Ingress(embedded.Topics("bank/payments", paymentType, func(r embedded.Record[Payment], to *embedded.Router) error {

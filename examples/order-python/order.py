@@ -5,7 +5,7 @@ from datetime import timedelta
 
 import statefun_kafka as sf
 
-app = sf.App("shop")
+app = sf.App("shop", backlog_order="arrival")  # so that an order from a backlog still gets its whole time limit
 
 TIME_LIMIT = timedelta(minutes=1)
 CARD_LIMIT = 10_000  # cents

@@ -20,6 +20,7 @@ spec:
   address: 127.0.0.1:9092
   consumerGroupId: payments
   startupPosition: {type: earliest}
+  backlogOrder: arrival      # the waits for the bank go by the clock
   topics:
     - topic: payments        # the key of a record is the customer
       valueType: example/Payment

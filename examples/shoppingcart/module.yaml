@@ -17,6 +17,7 @@ spec:
   consumerGroupId: shop
   startupPosition:
     type: earliest
+  backlogOrder: arrival  # a cart holds its items by the clock, so an outage abandons no cart early
   topics:
     - topic: shop-commands
       valueType: shop/Command

@@ -4,7 +4,7 @@ from datetime import timedelta
 
 import statefun_kafka as sf
 
-app = sf.App("billing")
+app = sf.App("billing", backlog_order="arrival")  # it talks to customers and services, so it goes by the clock
 
 tax = app.service("tax", url="${TAX_URL:-http://127.0.0.1:8001/}", per_second=20, give_up_after=timedelta(hours=12))
 pay = app.service("pay", url="${PAY_URL:-http://127.0.0.1:8001/}", per_second=20, give_up_after=timedelta(hours=12))
