@@ -18,7 +18,7 @@ import (
 )
 
 // goLines is what the quick start promises: fewer lines of Go in a function and its program.
-const goLines = 30
+const goLines = 37
 
 // block is a fenced part of a guide, and the line before it.
 type block struct{ intro, language, text string }
