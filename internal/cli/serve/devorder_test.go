@@ -1,6 +1,8 @@
 package serve_test
 
 import (
+	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -50,4 +52,29 @@ module:
 			})
 		})
 	}
+}
+
+func TestDevReplacesItsWorkerForTheOrderOfTime(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		t.Helper()
+		path := clitest.WriteModule(t, clitest.Greeter, "127.0.0.1:1")
+		dev := clitest.Start(t, clitest.DevArgs(t, path), clitest.WithEnv("XDG_CACHE_HOME", t.TempDir()))
+		admin := dev.Out.Await(t, `browser: http://(\S+)\n`)
+		version := func() string {
+			clitest.AwaitReady(t, dev, admin)
+			_, running := clitest.Get(t, "http://"+admin+"/api/v1/module")
+			return regexp.MustCompile(`"version":"\w+"`).FindString(running)
+		}
+		before := version()
+		text := strings.ReplaceAll(clitest.Greeter, "BROKER", "127.0.0.1:1") + "---\nkind: statefun-kafka.v1/application\nspec: {backlogOrder: time}\n"
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		dev.Out.Await(t, `(?s)browser: .*(browser): `)
+		if after := version(); after == "" || after == before {
+			t.Errorf("the module had %s, and has %s", before, after)
+		}
+		dev.Stop()
+		dev.Wait(t)
+	})
 }

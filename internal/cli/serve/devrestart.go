@@ -12,8 +12,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// runWorkers runs the worker of dev, and replaces it when the HTTP egresses change, as they do with each new step of a workflow. A running
-// worker cannot apply that change, and a restart of dev would lose the records of its broker.
+// runWorkers runs the worker of dev, and replaces it when backlogOrder or the HTTP egresses change, as the latter do with each new step
+// of a workflow. A running worker cannot apply those changes, and a restart of dev would lose the records of its broker.
 func (f *devFlags) runWorkers(ctx context.Context, p *cli.Program, c worker.Config) error {
 	var before *module.Module // of the worker that was replaced
 	for {
@@ -43,10 +43,10 @@ func (f *devFlags) runWorker(ctx context.Context, p *cli.Program, c worker.Confi
 	defer stop()
 	var replace atomic.Bool
 	f.worker.restartsFor = func(changes []control.ModuleChange) bool {
-		if !onlyEgressesRefused(changes) {
+		if !needsOnlyANewWorker(changes) {
 			return false
 		}
-		p.Log.Info("steps or other HTTP egresses have changed: the worker starts again, and keeps its state")
+		p.Log.Info("steps, other HTTP egresses or backlogOrder have changed: the worker starts again, and keeps its state")
 		replace.Store(true)
 		stop()
 		return true
@@ -55,11 +55,12 @@ func (f *devFlags) runWorker(ctx context.Context, p *cli.Program, c worker.Confi
 	return replace.Load(), err
 }
 
-// onlyEgressesRefused reports whether changes are refused, and all of these are of HTTP egresses or of the drain that those ask for.
-func onlyEgressesRefused(changes []control.ModuleChange) bool {
+// needsOnlyANewWorker reports whether changes are refused, and all of these are of HTTP egresses, of the drain that those ask for,
+// or of backlogOrder. That key needs all workers stopped, and dev has only one.
+func needsOnlyANewWorker(changes []control.ModuleChange) bool {
 	refused := slices.DeleteFunc(slices.Clone(changes), func(c control.ModuleChange) bool { return c.Refused == "" })
 	return len(refused) > 0 && !slices.ContainsFunc(refused, func(c control.ModuleChange) bool {
-		return !strings.HasPrefix(c.Part, "HTTP egress ") && c.Key != "drain"
+		return !strings.HasPrefix(c.Part, "HTTP egress ") && c.Key != "drain" && c.Key != "backlogOrder"
 	})
 }
 
