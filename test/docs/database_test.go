@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"syscall"
 	"testing"
 
@@ -75,6 +76,21 @@ func TestSlowTheUpsertOnPostgresKeepsTheHighestRevisionOfEachPart(t *testing.T) 
 	}
 	r.enter("statefun-kafka send --topic tips" + result("late", 1, 20) + result("late", 0, 10) + result("later", 0, 3))
 	r.awaitRows("SELECT cents FROM totals", "^423\n$")
+
+	// After a restore, the final result has an earlier revision.
+	r.runSQL(regexp.MustCompile("`(UPDATE tips .*?)`").FindStringSubmatch(p.prose)[1])
+	r.enter("statefun-kafka send --topic tips" + result("late", 0, 50))
+	r.awaitRows("SELECT cents FROM totals", "^453\n$")
+}
+
+// test/sdks/databases has the mirror's tests with repeats, restores and several partitions.
+func TestSlowTheMirrorRunsOnPostgresAsWritten(t *testing.T) {
+	t.Parallel()
+	p, r := databaseReader(t)
+	r.runSQL(section(t, p, "## Mirror a topic")[0].text)
+	r.enter("statefun-kafka dev mirror.py")
+	r.enter(`statefun-kafka send '1={"id":1,"version":2,"deleted":true}' '1={"id":1,"version":1,"name":"Ada"}' '1={"id":2,"version":1,"name":"Bob"}'`)
+	r.awaitRows("SELECT * FROM live_customers", `^2\|Bob\n$`)
 }
 
 func TestSlowAResetOfOffsetsCompletesARestoredDatabase(t *testing.T) {

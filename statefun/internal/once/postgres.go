@@ -76,14 +76,16 @@ func (s Source) explain(ctx context.Context, conn *sql.Conn, err error) error {
 	switch coded.SQLState() {
 	case insufficientPrivilege, invalidSchemaName:
 		role := append(ask(ctx, conn, "SELECT quote_ident(current_user)"), "ROLE")[0]
-		return fmt.Errorf("%w (Once needs its table, so let the owner of the schema run: %s; GRANT SELECT, INSERT, UPDATE, DELETE ON statefun_written TO %s)",
-			err, strings.Join(strings.Fields(createTable), " "), role)
+		// The link comes first, because the command status shortens the text.
+		const need = "Once needs its table, and rights on it: see docs/reference/once.md#the-table-of-offsets"
+		return fmt.Errorf("%w (%s. Let the owner of the schema run: %s; GRANT SELECT, INSERT, UPDATE, DELETE ON statefun_written TO %s)",
+			err, need, strings.Join(strings.Fields(createTable), " "), role)
 	case lockNotAvailable:
 		pids := s.holders(ctx, conn)
 		if len(pids) == 0 {
 			return fmt.Errorf("%w (Once has waited for another transaction that held the partition's lock, and cannot find it any more)", err)
 		}
-		return fmt.Errorf("%w (Once has waited for the partition's lock, whose holder has the pid %s. If that server is frozen or gone, run SELECT pg_terminate_backend(%s))",
+		return fmt.Errorf("%w (the holder of the partition's lock has the pid %s. If that server is frozen or gone, run SELECT pg_terminate_backend(%s))",
 			err, strings.Join(pids, " or "), pids[0])
 	}
 	return err

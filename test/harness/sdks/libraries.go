@@ -30,8 +30,8 @@ func DataLibraries(ctx context.Context) (interpreter string, err error) {
 	return get(ctx, "sdks", func(i *installer) (string, error) { return i.interpreterOf(oldestPython, packages) })
 }
 
-// PostgresClient is python3 with what this project's SDK and its tests need, and with psycopg.
+// PostgresClient is python3 with what this project's SDK and its tests need, and with psycopg and SQLAlchemy.
 func PostgresClient(ctx context.Context) (interpreter string, err error) {
-	packages := slices.Concat([]string{"psycopg==3.3.11", "psycopg-binary==3.3.11"}, testPackages)
+	packages := slices.Concat([]string{"psycopg==3.3.11", "psycopg-binary==3.3.11", "sqlalchemy==2.1.10"}, testPackages)
 	return get(ctx, "programs", func(i *installer) (string, error) { return i.interpreter(packages) })
 }

@@ -258,14 +258,16 @@ def _postgres(driver: Any, locks: list[_Partition]) -> Iterator[_Run]:
 
 def _advice_on_rights(roles: list[str]) -> str:
     grant = f"GRANT SELECT, INSERT, UPDATE, DELETE ON statefun_written TO {roles[0] if roles else 'ROLE'}"
-    return f"once needs its table, so let the owner of the schema run: {' '.join(TABLE.split())}; {grant}"
+    # The link comes first, because the command status shortens the text.
+    need = "once needs its table, and rights on it (see docs/reference/once.md#the-table-of-offsets)"
+    return f"{need}. Let the owner of the schema run: {' '.join(TABLE.split())}; {grant}"
 
 
 def _advice_on_lock(pids: list[str]) -> str:
     if not pids:
         return "once has waited for another transaction that held the partition's lock, and cannot find it any more"
     return (
-        f"once has waited for the partition's lock, whose holder has the pid {' or '.join(pids)}. "
+        f"the holder of the partition's lock has the pid {' or '.join(pids)}. "
         f"If that server is frozen or gone, run SELECT pg_terminate_backend({pids[0]})"
     )
 
