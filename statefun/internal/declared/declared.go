@@ -27,6 +27,7 @@ var (
 	mu         sync.RWMutex
 	pending    []string
 	hasPending atomic.Bool
+	taken      []string
 	checked    = map[jsonType]bool{}
 	firstTypes = map[nameInCode]reflect.Type{}
 )
@@ -60,7 +61,19 @@ func Take() (warnings []string) {
 	defer mu.Unlock()
 	warnings, pending = pending, nil
 	hasPending.Store(false)
+	for _, text := range warnings {
+		if len(taken) < MostWarnings && !slices.Contains(taken, text) {
+			taken = append(taken, text)
+		}
+	}
 	return warnings
+}
+
+// Taken returns the warnings that Take has returned so far.
+func Taken() []string {
+	mu.RLock()
+	defer mu.RUnlock()
+	return slices.Clone(taken)
 }
 
 // JSON checks a type, once. It must be called directly by the function that the program has called.
