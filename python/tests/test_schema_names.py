@@ -199,6 +199,17 @@ def test_a_null_that_the_first_class_refuses_leaves_the_record_to_the_named_clas
     assert received(Refunded | Paid, record("Paid", cents=5, reason=None)) == Paid(5)
 
 
+def test_a_null_that_only_the_first_class_knows_does_not_turn_a_refund_into_a_charge(caplog):
+    charged = make_dataclass("Charged", [("cents", int), ("card", str | None, None)])
+    assert received(charged | Refunded, record("Refunded", cents=5, card=None, reason="late")) == Refunded(5, "late")
+    assert not caplog.text
+
+
+def test_a_null_chooses_its_class_if_the_named_class_knows_no_other_value():
+    refunded = make_dataclass("Refunded", [("cents", int), ("reason", str | None)])
+    assert received(Charged | refunded, record("Charged", cents=5, reason=None)) == refunded(5, None)
+
+
 def test_a_tag_counts_as_a_key_of_its_class_only_if_it_fits():
     struct = msgspec.defstruct("Back", [("cents", int)], tag="back")
     plain = make_dataclass("Back", [("cents", int), ("type", Literal["back"])])

@@ -46,7 +46,7 @@ class SchemaNames:
         if len(found := named_by_type(self._readers, data) or []) == 1:
             return self._readers[found[0]].read(data)
         own, chosen = self._tagged(of_schema, data), by_keys(data)
-        if chosen.shape is not own and (lost := self._known(chosen, keys := keys_of(data)) - self._known(self._readers[own], keys)):
+        if chosen.shape is not own and (lost := self._lost(chosen, own, keys := keys_of(data))):
             try:
                 message = chosen.read(data)
             except REFUSALS:
@@ -87,6 +87,12 @@ class SchemaNames:
             return frozenset()
         return known | {record.tag[0]} if record.tag and record.tag[0] in keys else known
 
+    def _lost(self, chosen: Reader, own: Record, keys: Keys) -> frozenset[str]:
+        """The keys that only the chosen class knows. Nulls alone are no reason to lose a value that only own knows."""
+        of_chosen, of_own = self._known(chosen, keys), self._known(self._readers[own], keys)
+        only_chosen = of_chosen - of_own
+        return frozenset() if not _filled(only_chosen, keys) and _filled(of_own - of_chosen, keys) else only_chosen
+
     def _is_invalid(self, chosen: Reader, own: Record, keys: Keys, data: bytes) -> bool:
         """Whether a record that the chosen class refuses is of that class all the same.
 
@@ -98,8 +104,7 @@ class SchemaNames:
         given = _texts(data)
         if any(len(values) == 1 and given.get(folded(key), values[0]) != values[0] for key, values in self._tags[record].items()):
             return False
-        filled = {key for key, value in keys.items() if bytes(value) != b"null"}
-        return self._known(self._readers[own], keys) & filled < self._known(chosen, keys) & filled
+        return _filled(self._known(self._readers[own], keys), keys) < _filled(self._known(chosen, keys), keys)
 
     def _know_more(self, own: Record, keys: Keys) -> list[Record]:
         """For a record that lacks fields of own: the classes that know the same of its keys and more, if possible with no field missing."""
@@ -111,6 +116,11 @@ class SchemaNames:
         is_first = (own, other) not in self._warned
         self._warned.add((own, other))
         return is_first
+
+
+def _filled(some: frozenset[str], keys: Keys) -> set[str]:
+    """Those of some keys whose values are not null."""
+    return {key for key in some if key in keys and bytes(keys[key]) != b"null"}
 
 
 def _texts(data: bytes) -> dict[str, str]:
