@@ -72,14 +72,21 @@ func (c *checker) checkUnexported(t reflect.Type, outer []reflect.Type) {
 	}
 }
 
-// jsonInTag matches what was meant as the JSON part of a tag.
-var jsonInTag = regexp.MustCompile(`(?i)(^|[\s",;])json\s*[:="]`)
+var (
+	jsonInTag     = regexp.MustCompile(`(?i)(^|[\s",;])json\s*[:="]`)
+	wellFormedTag = regexp.MustCompile(`^( *[\w.-]+:"([^"\\]|\\.)*")* *$`)
+)
+
+// isMeantForJSON is false for the word in the value of another library, as in validate:"required,json".
+func isMeantForJSON(tag string) bool {
+	return jsonInTag.MatchString(tag) && (!wellFormedTag.MatchString(tag) || strings.Contains(strings.ToLower(tag), `json:"`))
+}
 
 func (c *checker) checkTag(f reflect.StructField, name, key string) {
 	tag, found := f.Tag.Lookup("json")
 	parts := strings.Split(tag, ",")
 	switch {
-	case !found && jsonInTag.MatchString(string(f.Tag)),
+	case !found && isMeantForJSON(string(f.Tag)),
 		parts[0] != "" && parts[0] != key,
 		key != strings.TrimSpace(key),
 		key == "omitempty" || key == "omitzero",

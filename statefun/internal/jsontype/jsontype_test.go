@@ -132,3 +132,13 @@ func TestBothFieldsWithOneKeyAreNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestTheWordJSONInTheTagOfAnotherLibraryIsNoMistake(t *testing.T) {
+	type event struct {
+		Body string `db:"body" validate:"required,json"`
+		Size int    `doc:"in json: a number"`
+	}
+	if problems := OfState(reflect.TypeFor[event]()); len(problems) > 0 {
+		t.Error(problems)
+	}
+}
