@@ -19,6 +19,16 @@ from journals.workflows import app_of
 TESTS = Path(__file__).parent
 
 
+def without_spent_keys(line: story.Line, recorded: list[story.Line]) -> story.Line:
+    """A retry that forgets compensations notes their keys at the end of the journal, and raises its format."""
+    text, has_keys, _ = line.text.partition(',"spent":')
+    if not has_keys:
+        return line
+    (old,) = (each.text for each in recorded if each.words == line.words)
+    text = text.replace('{"format":4,', '{"format":2,') + "}"
+    return line._replace(text=text if '"rules":' in old else text.replace(',"rules":2', ""))
+
+
 def replay(name: str, server: story.Server, calls: list[tuple[story.Call, story.States]]) -> None:
     for call, states in calls:
         if call.release == story.reference_of(name):
@@ -26,6 +36,7 @@ def replay(name: str, server: story.Server, calls: list[tuple[story.Call, story.
             if call.release == story.REFERENCE:  # which marks neither its new runs nor its refusals
                 answer = [each._replace(text=each.text.replace(',"suspends":true', "")) for each in answer]
                 answer = [each._replace(words=tuple(word for word in each.words if "workflow/refused=" not in word)) for each in answer]
+                answer = [without_spent_keys(each, call.answer) for each in answer]
             assert answer == call.answer, f"another answer to: {call.comment}"
 
 

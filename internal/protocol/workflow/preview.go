@@ -2,6 +2,7 @@ package workflow
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
@@ -17,6 +18,7 @@ type RetryPreview struct {
 	KeysMayChange   []string `json:"keysMayChange,omitempty" doc:"Attempted steps that may get another idempotency key"`
 	NeedsAcceptance bool     `json:"needsAcceptance,omitempty" doc:"The workflow refuses the Retry unless it has accept_key_change"`
 	Refusal         string   `json:"refusal,omitempty" doc:"Another reason for which the workflow would refuse the Retry"`
+	Compensations   []string `json:"compensations,omitempty" doc:"Steps that keep their idempotency key only for the same values, and only if the work that they undo is not done anew"`
 	Unknown         string   `json:"unknown,omitempty" doc:"Why the code could not be asked"`
 }
 
@@ -51,8 +53,16 @@ func (p *RetryPreview) describe(keys string, join func(names []string) string) s
 		return "the code that runs now would refuse the retry: " + join([]string{p.Refusal})
 	case p.Unknown != "":
 		return fmt.Sprintf("%s may change if a fix has moved or renamed steps; the code was not checked: %s", keys, join([]string{p.Unknown}))
-	case len(p.KeysMayChange) > 0:
-		return "may get another idempotency key in the changed code, so its work may be done twice: " + join(p.KeysMayChange)
 	}
-	return keys + " stay"
+	text, changing := "", p.KeysMayChange
+	if len(p.Compensations) > 0 {
+		text = "gets a new idempotency key if it has other values, or undoes work that is done anew: " + join(p.Compensations) + "\n  "
+		keys = "the other keys"
+		// With a new key, the SDK names the compensations in both lists, for the sake of older workers.
+		changing = slices.DeleteFunc(slices.Clone(changing), func(name string) bool { return slices.Contains(p.Compensations, name) })
+	}
+	if len(changing) > 0 {
+		return text + "may get another idempotency key in the changed code, so its work may be done twice: " + join(changing)
+	}
+	return text + keys + " stay"
 }

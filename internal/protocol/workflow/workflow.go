@@ -57,7 +57,7 @@ const (
 )
 
 // format is the newest format of a journal that this package knows.
-const format = 3
+const format = 4
 
 // Run is what one address has stored. Status and Journal are nil unless a run is under way.
 type Run struct {

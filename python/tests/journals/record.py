@@ -9,7 +9,7 @@ from pathlib import Path
 
 from . import remote, story
 from .messages import failure, message, report, stamped, success, tag_of
-from .story import FORMAT_3, NUMBERED, REFERENCE, Call, Line, Server
+from .story import FORMAT_3, NUMBERED, REFERENCE, SPENT, Call, Line, Server
 from .workflows import app_of
 
 FORMAT_1 = "0.4.0"
@@ -276,18 +276,35 @@ def numbered(r: Recorder) -> None:
     r.succeed("charge")
 
 
+def spent(r: Recorder) -> None:
+    r.call("A start that needs a page.", message("story/Start", text="x" * 5000))
+    r.succeed("seat")
+    r.fail("room")
+    r.succeed("release")
+    r.call("A retry notes the key of the compensation.", message("Retry", force=True))
+    r.succeed("room")
+    r.fail("car")
+    r.call("The room had a key of its own, and the seat gets its old one.", success(r.sent("release")))
+    r.succeed("release")
+    r.call("The seat is booked anew.", message("Retry", step="run work", new_key=True, force=True))
+    r.succeed("seat")
+    r.fail("room")
+    r.call("So it was released with a new key.", success(r.sent("release")))
+
+
 def main(format_1: str, reference: str) -> None:
     scripts = [steps, attempts, branches, limits, compensation, cancels, restart, queue, inbox, revert, full, errors]
     stories = [(each.__name__, each, REFERENCE) for each in scripts]
     stories += [(f"{each.__name__}-format-1", each, FORMAT_1) for each in (steps, compensation, restart, inbox, upgrade, full, errors)]
     stories += [("version-format-1", version, FORMAT_1), ("version-format-2", version, REFERENCE)]
     stories += [("version_new", version_new, FORMAT_3), ("version_fix", version_fix, REFERENCE), ("numbered", numbered, REFERENCE)]
+    stories += [("spent", spent, SPENT)]
     factory, tests = "journals.workflows:app_of", Path(__file__).parents[1]
     with remote.serve(factory, Path(format_1), tests) as old, remote.serve(factory, Path(reference), tests) as new:
         for name, script, release in stories:
             if name not in story.NAMES:
                 servers = {FORMAT_1: partial(old, name), REFERENCE: partial(new, name)}
-                servers |= dict.fromkeys((FORMAT_3, NUMBERED), app_of(name).call)
+                servers |= dict.fromkeys((FORMAT_3, NUMBERED, SPENT), app_of(name).call)
                 script(recorder := Recorder(servers, release, story.reference_of(name)))
                 story.write(name, recorder.calls)
                 assert story.read(name) == recorder.calls

@@ -43,7 +43,7 @@ def _repeated(history: dict[str, Any], answer: list[Line]) -> list[str]:
     def key_of(step: dict[str, Any]) -> str:
         name = step.get("key", step["name"])
         epoch = f".{history['renewed'][name]}" if name in history.get("renewed", ()) else ""
-        return blake2b(f"{history['run']}{epoch} {name}".encode(), digest_size=16).hexdigest()
+        return step.get("own_key") or blake2b(f"{history['run']}{epoch} {name}".encode(), digest_size=16).hexdigest()
 
     begun = [each for each in history["steps"] if not each.get("held")]  # a step that a limit has held back has no effect to repeat
     return [each["name"] for each in begun if key_of(each) in sent or each["name"] in records]

@@ -18,6 +18,7 @@ ADDRESS = "story/flow/a"
 REFERENCE = "0.5.0"  # the release whose answers every later one has to give
 FORMAT_3 = "0.6.0"  # takes that place in the stories of what 0.5.0 does not have
 NUMBERED = "0.7.0"  # and in the story of numbered versions
+SPENT = "0.9.0"  # and in the story of format 4
 
 Server = Callable[[bytes], Any]  # answers a ToFunction
 States = dict[bytes, tuple[bytes, bytes] | None]
@@ -57,8 +58,8 @@ class Call:
 
 
 def reference_of(name: str) -> str:
-    if name == "numbered":
-        return NUMBERED
+    if name in ("numbered", "spent"):
+        return NUMBERED if name == "numbered" else SPENT
     return FORMAT_3 if name.startswith("version") else REFERENCE
 
 

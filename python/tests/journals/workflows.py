@@ -231,6 +231,18 @@ async def numbered(wf: Workflow, start: Start, work: Any, fee: str = "high" if H
     return None if start.text == "again" else wf.restart(Start("again"))
 
 
+async def spent(wf: Workflow, start: Start, work: Any) -> None:
+    booked: list[str] = []
+    try:
+        for each in ("seat", "room", "car"):
+            await wf.run(work, each)
+            booked.append(each)
+    except Failed:
+        for each in reversed(booked):
+            await wf.run(work.named("release"), "release", each)
+        raise
+
+
 def app_of(story: str) -> sf.App:
     """A new application, of which the cache has no run. The stories steps and steps-format-1 have the same code."""
     app, name = sf.App("story"), story.partition("-")[0]

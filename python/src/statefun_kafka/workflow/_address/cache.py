@@ -56,7 +56,7 @@ class Cache:
     def put(self, run: Run, head: bytes, changed: set[int]) -> None:
         """Keeps a run, and drops those that have waited longest."""
         size = _RUN_BYTES + _STEP_BYTES * len(run.steps) + _GROWTH * run.size + run.attempts.argument_bytes
-        if run.recorder.journal.aside:  # which only the pages measure
+        if run.recorder.journal.aside or run.recorder.journal.spent:  # which only the pages measure
             size += _GROWTH * sum(run.recorder.journal.pages)
         kept, dropped = Kept(run, head, changed, size, time.monotonic()), []
         with self._lock:
@@ -97,11 +97,12 @@ def catch_up(kept: Kept, head: Journal, pages: Sequence[bytes]) -> bool:
     try:
         kept.run.recorder.definition.refuse_newer(head)
         entries = paging.entries_since(head, pages, sum(old.pages), old.sum)
-        start = entries.pop(paging.START).result if paging.START in entries else old.start if head.pages else head.start
-        if start != old.start or not entries.keys() >= kept.changed:
+        line, known = entries.pop(paging.START, None), old if head.pages else head
+        start, spent = (line.result, line.spent) if line else (known.start, known.spent)
+        if start != old.start or spent != old.spent or not entries.keys() >= kept.changed:
             return False
         results = [(each.result, each.result.added) for each in entries.values() if each.result]
-        distance, journal = kept.run.determinism.distance(), replace(head, start=start, aside=old.aside, steps=old.steps)
+        distance, journal = kept.run.determinism.distance(), replace(head, start=start, aside=old.aside, spent=spent, steps=old.steps)
         fits = kept.run.catch_up(journal, entries) and kept.run.determinism.distance() == distance  # else another version may match better
         return fits and all(each.added == added for each, added in results)  # only a replay stores what new fields have got
     except Exception:  # a replay from the start tries the other versions too, and names the cause

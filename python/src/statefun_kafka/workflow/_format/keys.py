@@ -7,14 +7,21 @@ the repeat of another. So a key counts only the steps of the same scope: a branc
 
 from .journal import Entry, Journal, digest
 from .names import BranchPath, numbered
-from .rules import NEWEST_FORMAT, Rules
+from .rules import FIXES_FORMAT, Rules
 
 
 def key_of(journal: Journal, entry: Entry) -> str:
     """The id of a step's message, the token of its timer and the key of its request. It is the same after a restore from a backup."""
+    if entry.own_key:
+        return entry.own_key
     name = key_text(journal, entry.key or entry.name)
     run = f"{journal.run}.{journal.renewed[name]}" if name in journal.renewed else journal.run
     return "wf-" + digest(f"{run} {name}".encode(), 16)
+
+
+def own_key(journal: Journal, entry: Entry) -> str:
+    """A key that no other step of this or another epoch has."""
+    return "wf-" + digest(f"{journal.run}@{journal.epoch} {entry.place()}".encode(), 16)
 
 
 def key_text(journal: Journal, place: str) -> str:
@@ -26,7 +33,7 @@ def move_keys(journal: Journal, moves: dict[str, str]) -> None:
     if moves:
         left = {old: f"{old} @{journal.epoch}" for old in moves.values()}
         journal.moved = (journal.moved or {}) | left | {new: key_text(journal, old) for new, old in moves.items()}
-        journal.raise_format(NEWEST_FORMAT)
+        journal.raise_format(FIXES_FORMAT)
 
 
 def has_scoped_key(kind: str, path: BranchPath, rules: Rules) -> bool:

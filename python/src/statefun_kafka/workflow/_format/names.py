@@ -9,6 +9,7 @@ import msgspec
 FINALLY, EXCEPT = "finally ", "except "  # the block in which the code stands, in a path or a key
 
 _LEVEL = re.compile(rf"((?:{FINALLY}|{EXCEPT})?\d+)\.\d+ ")
+_HANDLER = re.compile(rf"(?:\d+\.\d+ )*(?:{FINALLY}|{EXCEPT})")
 _ID_OR_NUMBER = re.compile(r'(?:(?<=call )|(?<=send ))([^/ ]+/[^/ ]+)/[^"]*?(?= \w+(?: #\d+)?(?:"|$))| #\d+')
 
 
@@ -48,6 +49,18 @@ class StepName(msgspec.Struct, frozen=True, gc=False):
             return cls(kind, *rest.rsplit(" ", 1))
         return cls(kind, *rest.split(" ", 1)) if kind in ("request", "publish") else cls(kind, rest)
 
+    def function_and_id(self) -> tuple[tuple[str, ...], str]:
+        """What all uses of a function or a service have in common, and the id if this use goes to an address."""
+        if self.kind not in ("call", "send"):
+            return (self.kind, self.target), ""
+        parts = self.target.split("/", 2)
+        return (self.kind, *parts[:2], self.detail), "".join(parts[2:])
+
+
+def handler_of(key: str) -> str:
+    """An Entry.key up to its first block, such as "2.1 except ". It is empty if the key has no block."""
+    return found[0] if (found := _HANDLER.match(key)) else ""
+
 
 def numbered(first: str, used: Container[str], last: dict[str, int]) -> str:
     """The name with the lowest number that is not used, such as "sleep #2". Last remembers where to search on."""
@@ -84,6 +97,13 @@ class BranchPath(str):
             yield self[:at], level[1]
             at = level.end()
         yield self[:at], ""
+
+    def is_beside(self, other: Self) -> bool:
+        """Whether the two are within different branches of the same gather."""
+        for (branch, gather), (other_branch, other_gather) in zip(self.levels(), other.levels(), strict=False):
+            if branch != other_branch or gather != other_gather:
+                return branch != other_branch
+        return False
 
     def is_within(self, other: Self) -> bool:
         return self.startswith(other)

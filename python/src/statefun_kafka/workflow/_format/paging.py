@@ -74,7 +74,7 @@ def whole(head: Journal, pages: Sequence[bytes]) -> Journal:
         return head
     entries = entries_since(head, pages)
     start = entries.pop(START)
-    return replace(head, start=start.result, aside=start.aside, steps=[entries[index] for index in range(len(entries))])
+    return replace(head, start=start.result, aside=start.aside, spent=start.spent, steps=[entries[index] for index in range(len(entries))])
 
 
 def read_journal(data: bytes, pages: Sequence[bytes] = ()) -> Journal:
@@ -88,14 +88,15 @@ def write_head(journal: Journal, changed: Collection[int]) -> bytes:
     if not journal.pages:
         return to_json(journal)
     steps = [journal.steps[index] for index in sorted(changed)]
-    return to_json(replace(journal, start=Packed(journal.start.type), aside=None, steps=steps))
+    return to_json(replace(journal, start=Packed(journal.start.type), aside=None, spent=None, steps=steps))
 
 
 def append(journal: Journal, changed: Collection[int], pages: Sequence[bytes]) -> tuple[Journal, list[bytes]]:
     """The journal and its pages after the changed entries have moved to the log."""
     # Each attempt of a step can leave a line. So the log is written anew when most of its lines are outdated.
     if not journal.pages or journal.lines > 3 * len(journal.steps) + _SPARE_LINES:
-        entries, kept, checksum, lines = [Entry("start", result=journal.start, index=START, aside=journal.aside), *journal.steps], [], 0, 0
+        start = Entry("start", result=journal.start, index=START, aside=journal.aside, spent=journal.spent)
+        entries, kept, checksum, lines = [start, *journal.steps], [], 0, 0
     else:
         entries, kept, checksum, lines = [journal.steps[index] for index in sorted(changed)], list(pages), journal.sum, journal.lines
     data = b"".join([to_json(each).replace(b"\n", b" ") + b"\n" for each in entries])  # a result can have the layout of its sender

@@ -3,7 +3,10 @@
 import msgspec
 
 FORMAT = 2  # of new runs
-NEWEST_FORMAT = 3  # has no rules of its own: it keeps the SDKs that ignore Journal.version or Journal.moved from a run
+# The later formats have no rules of their own. Each keeps the SDKs from a run that would ignore some of its fields.
+FIXES_FORMAT = 3  # Journal.version and Journal.moved
+SPENT_FORMAT = 4  # Journal.spent and Entry.own_key
+NEWEST_FORMAT = SPENT_FORMAT
 SUSPENDS = True  # Journal.suspends of new runs
 
 

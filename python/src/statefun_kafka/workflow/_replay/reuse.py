@@ -17,6 +17,7 @@ from .._format.journal import KEEP, REPEAT, Entry, Journal
 from .._format.names import BranchPath
 from .._messages import Misfit
 from .cancellation import Expired
+from .compensations import Compensations
 from .recorder import Recorder
 from .records import Branch, StepRecord
 
@@ -27,6 +28,11 @@ class Reuse(msgspec.Struct):
     _recorder: Recorder
     _context: Context
     pending: list[tuple[int, int, Entry]] = []  # a heap, so that the results come in their old order
+    compensations: Compensations | None = None  # the keys from before a retry
+
+    def __post_init__(self) -> None:
+        if spent := self._recorder.journal.spent:
+            self.compensations = Compensations(self._recorder, spent)
 
     def takes(self, step: StepRecord) -> bool:
         """Whether a new step has had its effect before the retry. If so, it gets its old result when the code waits."""
