@@ -121,15 +121,16 @@ func (b *Batch) takeNear(ctx context.Context, s session) (written, error) {
 	if err != nil {
 		return nil, err
 	}
+	addPart := func(epoch, start, stop int64) { // The whole range could overlap one that was not taken.
+		if first, end := max(start, from), min(stop, to); first < end {
+			add(epoch, first, end)
+		}
+	}
 	for _, name := range names {
 		if name == b.Topic || topicOf(name) != topicOf(b.Topic) {
 			continue
 		}
-		if err := eachRange(ctx, s, readRanges, b.named(name).arguments(from, to), func(epoch, start, stop int64) {
-			if start, stop = max(start, from), min(stop, to); start < stop { // More could overlap a range that was not taken.
-				add(epoch, start, stop)
-			}
-		}); err != nil {
+		if err := eachRange(ctx, s, readRanges, b.named(name).arguments(from, to), addPart); err != nil {
 			return nil, err
 		}
 	}
