@@ -30,6 +30,13 @@ type chain struct {
 	since    int64
 }
 
+// emptiedChain is the chain of the queue that was removed last. An answer empties its queue before its
+// messages are delivered, and no other queue is removed in between. So one entry is enough.
+type emptiedChain struct {
+	of protocol.Address
+	chain
+}
+
 // senderOf returns the address of the function that has sent a message, or nil.
 func senderOf(m *message) *protocol.Address {
 	if m.isRecord() {
@@ -54,9 +61,13 @@ func hashOf(a *protocol.Address) uint64 { return maphash.Comparable(keySeed, *a)
 // of its lane, or 0.
 func (o *TimeOrder) join(q *Queue, m *message, sentAt int64) (displaced bool) {
 	from := senderOf(m)
-	if from != nil && *from == q.Address() && sentAt != 0 && !q.timing.byClock && o.extendChain(q, m.arrived) {
+	switch {
+	case from == nil || *from != q.Address() || sentAt == 0 || q.timing.byClock:
+		o.noteArrival(q, m, sentAt)
+	case o.extendChain(q, m.arrived):
 		m.time = min(m.time, max(sentAt, eventtime.Unknown)) // the floor says nothing of what an address has yet to send to itself
-	} else {
+	default: // The floor is not enough, because in a cycle the chain itself holds the floor.
+		m.time = max(m.time, min(o.lanes[q.lane].released, m.arrived))
 		o.noteArrival(q, m, sentAt)
 	}
 	return o.place(q, m, from, true)
@@ -64,8 +75,11 @@ func (o *TimeOrder) join(q *Queue, m *message, sentAt int64) (displaced bool) {
 
 // extendChain reports whether the message that an address has just sent to itself keeps its time.
 func (o *TimeOrder) extendChain(q *Queue, nowMillis int64) bool {
-	c, begun := o.chains[q]
-	if !begun {
+	c := o.chains[q]
+	if isNew := q.unfinished() == 0 && !q.hasTimers; c.messages == 0 && isNew && o.emptied.of == q.Address() {
+		c = o.emptied.chain
+	}
+	if c.messages == 0 {
 		c.since = nowMillis
 	}
 	c.messages++

@@ -195,6 +195,31 @@ func TestAnEndlessChainOfOwnMessagesStarvesNoRecord(t *testing.T) {
 	t.Errorf("the record still waits, or %d messages are late", w.late)
 }
 
+func TestAChainIsCountedAcrossItsEmptyQueueUntilAnotherMessageComes(t *testing.T) {
+	for name, c := range map[string]struct {
+		others []string // the senders of the messages that interrupt the chain
+		late   int
+	}{"unbroken": {nil, 1}, "broken": {[]string{"g/x"}, 0}, "broken, and the queue stays": {[]string{"g/x", "f/a"}, 0}} {
+		w := newOrderedWorld(t, 0)
+		w.task.Ordering.Settle(0, 600_000)
+		for i := range longChain + 1 {
+			w.send("f/a", 1, "again")
+			w.now = w.now.Add(time.Second)
+			w.drain()
+			if i != longChain/2 {
+				continue
+			}
+			for _, from := range c.others {
+				w.send(from, 600, "other")
+			}
+			w.drain()
+		}
+		if w.late != c.late || len(w.task.Ordering.ByTime.chains) > 0 {
+			t.Errorf("%s: %d messages are late, want %d; %d chains are left", name, w.late, c.late, len(w.task.Ordering.ByTime.chains))
+		}
+	}
+}
+
 func TestAFailingAddressHoldsTheWatermarkOfABacklogForAWhile(t *testing.T) {
 	w := newOrderedWorld(t, 0)
 	holdsAfter := func(d time.Duration) bool {
