@@ -21,7 +21,7 @@ func (c *calls) call(ctx context.Context, address protocol.Address, t *target, b
 		return c.give(t, err, 0)
 	}
 	deadline, last := begin.Add(c.rules.call), begin.Add(c.rules.lasts())
-	pause, panicked := c.rules.retrySchedule(), false
+	pause, panicked, began := c.rules.retrySchedule(), false, begin
 	var before *Error // of the attempt before
 	for attempt := 1; ; attempt++ {
 		interim, failure := try(attempt, begin, deadline)
@@ -65,7 +65,7 @@ func (c *calls) call(ctx context.Context, address protocol.Address, t *target, b
 			wait, again = pause.next(last.Sub(end))
 		}
 		failure = c.give(t, failure, attempt)
-		c.tell(address, failure, end, wait)
+		c.tell(address, failure, began, end, wait)
 		if !again {
 			return failure
 		}
@@ -97,7 +97,7 @@ func (c *calls) leftToWorker(address protocol.Address, failure *Error) bool {
 }
 
 // tell reports a failed attempt, and when the next one begins after a pause; 0: there is none.
-func (c *calls) tell(address protocol.Address, failure *Error, now time.Time, pause time.Duration) {
+func (c *calls) tell(address protocol.Address, failure *Error, began, now time.Time, pause time.Duration) {
 	if c.failed == nil {
 		return
 	}
@@ -106,6 +106,12 @@ func (c *calls) tell(address protocol.Address, failure *Error, now time.Time, pa
 		next = now.Add(pause)
 	}
 	e := *failure // which the call goes on to change
+	e.Began = began
+	if c.rules.inProcess || e.besideAnswers { // as in blame
+		e.OtherAnswered = now
+	} else if at := c.served.Load(); at != 0 {
+		e.OtherAnswered = time.Unix(0, at)
+	}
 	c.failed(address, &e, next)
 }
 

@@ -14,22 +14,23 @@ import (
 const scannedPerMilli = 1000
 
 // Earliest returns a time before which a lane has no unfinished message, so that it will send none
-// with an earlier time. Addresses in trouble count only for a while, unless their whole function is down.
-func (o *TimeOrder) Earliest(lane int, now time.Time, down func(protocol.TypeName) bool) int64 {
+// with an earlier time. Addresses in trouble count only for a while, unless the calls of their
+// whole function are held back.
+func (o *TimeOrder) Earliest(lane int, now time.Time, heldBack func(protocol.TypeName) bool) int64 {
 	earliest := o.lanes[lane].streams.next()
 	for _, f := range o.queues.functions {
 		if f.lane != lane || f.queues.len() == 0 {
 			continue
 		}
 		if !now.Before(f.scanAt) {
-			o.findEarliest(f, now, down(f.Type))
+			o.findEarliest(f, now, heldBack(f.Type))
 		}
 		earliest = min(earliest, f.earliest)
 	}
 	return earliest
 }
 
-func (o *TimeOrder) findEarliest(f *function, now time.Time, down bool) {
+func (o *TimeOrder) findEarliest(f *function, now time.Time, heldBack bool) {
 	scanned := 0
 	f.earliest = math.MaxInt64
 	for q := range f.queues.all {
@@ -38,7 +39,7 @@ func (o *TimeOrder) findEarliest(f *function, now time.Time, down bool) {
 		if q.hasTimers {
 			at = min(at, o.parkedAt(q)[0].Time)
 		}
-		if down || !q.inTrouble(now) || o.stillHolds(q, at, now.UnixMilli()) {
+		if heldBack || !q.inTrouble(now) || o.stillHolds(q, at, now.UnixMilli()) {
 			f.earliest = min(f.earliest, at)
 		}
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// States go on expiring while a function's own code fails, and wait during an outage. This file
-// tells the two apart.
+// States go on expiring while a function's own code fails, and wait during an outage. Timers and
+// watermarks wait during an outage too (outage.go). This file tells the two apart.
 
 type cause uint8
 
@@ -85,7 +85,11 @@ func (h *Handler) Abandon(c *dispatch.Call, now time.Time) {
 }
 
 func (h *Handler) count(c *dispatch.Call, why cause, now time.Time) {
-	if why == causeOutage || why == causeSilence && !isServerUp(c, now) {
+	answered := c.Endpoint().AnsweredAt
+	if c.Spec.Transport.Kind == module.TransportInProcess {
+		answered = now
+	}
+	if why.isOutage(c.Started, answered, now) {
 		c.StopCounting()
 		return
 	}
@@ -93,8 +97,9 @@ func (h *Handler) count(c *dispatch.Call, why cause, now time.Time) {
 	c.CountFailure(time.UnixMilli(max(was.outageAt, c.Endpoint().AwayAt.UnixMilli())), now)
 }
 
-// isServerUp reports whether other calls were answered in the second half of a call. An earlier
-// answer may be the last one of a server that has frozen.
-func isServerUp(c *dispatch.Call, now time.Time) bool {
-	return c.Spec.Transport.Kind == module.TransportInProcess || now.Sub(c.Endpoint().AnsweredAt) < now.Sub(c.Started)/2
+// isOutage reports whether the server of a call that has failed counts as down. A silent server is
+// up if it has answered another call in the second half of this one. An earlier answer may be the
+// last one of a server that has frozen.
+func (why cause) isOutage(began, answered, now time.Time) bool {
+	return why == causeOutage || why == causeSilence && now.Sub(answered) > now.Sub(began)/2
 }

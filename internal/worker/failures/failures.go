@@ -29,7 +29,9 @@ type Attempt struct {
 	Error  string
 	Next   time.Time // when the next attempt begins; zero: not known yet
 
-	cause cause
+	cause         cause
+	server        server
+	otherAnswered int64 // invoker.Error.OtherAnswered, in milliseconds
 }
 
 // Address is an address whose last attempt failed.
@@ -43,6 +45,7 @@ type Address struct {
 
 	outageAt int64 // in milliseconds: the last attempt that has failed by causeOutage
 	heldBy   *Held // see Book.Hold and Book.awaitDeployment
+	doubt    doubt
 }
 
 // Default limits of a Book.
@@ -67,6 +70,7 @@ type Book struct {
 	hidden atomic.Int64 // failures of addresses for which there was no place
 
 	budgeted atomic.Bool // budgets is not empty
+	hasNews  atomic.Bool // news may not be empty
 
 	mu        sync.Mutex
 	of        map[protocol.Address]*Address
@@ -75,6 +79,7 @@ type Book struct {
 	texts     map[string]string                    // of errors: most addresses fail alike, and share one
 	budgets   map[Stream]*budget                   // that are not full
 	deploying map[Stream]*Held                     // whose messages wait because module and code differ
+	news      map[*Address]struct{}                // those that have failed since the last takeNews
 }
 
 // NewBook returns an empty book. It remembers at most so many addresses; 0: MostAddresses.
@@ -87,7 +92,7 @@ func NewBook(most int) *Book {
 func (b *Book) clear() {
 	b.of, b.sorted = map[protocol.Address]*Address{}, btreemap.New[string, *Address](32, strings.Compare)
 	b.count.Store(0)
-	b.deploying = map[Stream]*Held{}
+	b.deploying, b.news = map[Stream]*Held{}, map[*Address]struct{}{}
 	for _, g := range b.budgets {
 		g.Addresses = 0
 	}
@@ -120,6 +125,9 @@ func (b *Book) add(a protocol.Address, partition int32, attempt Attempt) (now Ad
 		b.count.Add(1)
 	}
 	t.release()
+	t.doubt.add(&t.Last, &attempt)
+	b.news[t] = struct{}{}
+	b.hasNews.Store(true)
 	t.Attempts++
 	t.Last = attempt
 	if attempt.cause == causeOutage {
@@ -176,6 +184,7 @@ func (b *Book) Ended(a protocol.Address) (was Address) {
 func (b *Book) forget(t *Address) {
 	t.release()
 	delete(b.of, t.Address)
+	delete(b.news, t)
 	b.sorted.Delete(keyOf(t.Address))
 	b.count.Add(-1)
 }

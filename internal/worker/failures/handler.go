@@ -43,6 +43,7 @@ type Handler struct {
 	Tasks      iter.Seq[*task.Task] // those of the partitions that run or are being handed over
 	Warnings   Warnings
 	Loop       Loop
+	TimersWait func() time.Duration
 }
 
 // Loop is the worker's loop, which a Handler tells what it has given up.
@@ -162,6 +163,7 @@ func (h *Handler) park(c *calls.Call, err error, now time.Time) {
 		h.recordFailure(c, recording.Failed, err, now)
 	}
 	c.Failed(now.Add(wait))
+	h.NoteOutages() // The address is in trouble from now on, and a cut may follow at once.
 }
 
 // ParkUnreported parks an address and enters the attempt in the book. The invoker reports neither invalid messages nor misfits beside a canary,

@@ -60,7 +60,7 @@ func AttemptOf(err error, now, next time.Time) Attempt {
 	a := Attempt{At: now, Kind: Reason(err), Error: err.Error(), Next: next, cause: causeOf(err)}
 	var call *invoker.Error
 	if errors.As(err, &call) {
-		a.Status = call.Status
+		a.Status, a.server, a.otherAnswered = call.Status, serverOf(call, a.cause, now), call.OtherAnswered.UnixMilli()
 	}
 	return a
 }

@@ -88,7 +88,10 @@ func (o *timeOrder) returnedWithinWorker(number int) int64 {
 // isJammed reports whether a cycle has stood still for timersWait while a limit stops the reading. The
 // records behind its timers may have filled that limit, and so keep out what the timers wait for.
 func (o *timeOrder) isJammed(f *flow) bool {
-	isDown := func(number int) bool { return number > 0 && o.Readers.IsDown(o.flows[number].Function) }
+	isDown := func(number int) bool {
+		fn := o.flows[number].Function
+		return number > 0 && (o.Readers.IsDown(fn) || slices.ContainsFunc(o.tasks, func(t *task.Task) bool { return t.Queues.WaitsForServer(fn) }))
+	}
 	switch {
 	case o.now.Sub(f.timers.movedAt) <= o.wait:
 		f.jammed = false
@@ -113,6 +116,9 @@ func (o *timeOrder) settled(f *flow) int64 {
 // on would keep its time, and hold the timers and records behind it for as long.
 func (o *timeOrder) age(c *task.Call, messages []protocol.Envelope) {
 	now, took := o.now.UnixMilli(), o.now.Sub(c.Began()).Milliseconds()
+	if c.Queue.WaitsForServer() { // An outage is no work of the call. The address has a backlog now.
+		took = min(took, c.UsualDuration().Milliseconds())
+	}
 	for i := range messages {
 		e := &messages[i]
 		own, returns := e.Target == c.Target, o.sorting.ClosesCycle(c.Target.Type, e.Target.Type)

@@ -36,7 +36,8 @@ func (rs *Readers) refusesAll(fn protocol.TypeName) bool {
 	return e != nil && e.RefusesAll()
 }
 
-// IsDown reports whether the endpoint of a function fails for all its addresses.
+// IsDown reports whether the calls of a function are held back as a whole: by a pause, an open circuit,
+// or an endpoint that refuses them all. Its addresses then make no attempts by which to judge them.
 func (rs *Readers) IsDown(fn protocol.TypeName) bool {
 	down, _ := rs.down(fn)
 	return down

@@ -1,0 +1,303 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/durations"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/statefun"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+)
+
+// till is a shop whose payments reach their orders through test/g. A server that can be down has
+// both functions. A payment names its order, or how it fails.
+type till struct {
+	shop
+	server    *mortalServer
+	other     *lab
+	near, far int32 // the partitions of orders and of payments
+}
+
+func tillModule(application, url string) string {
+	return strings.NewReplacer("topic: other,", "topic: other, reaches: [test/f],", "http://localhost:1/", url).Replace(shopModule(application))
+}
+
+func newTill(t *testing.T, application string, workers int) *till {
+	s := &till{far: 1}
+	s.server = newMortalServer(t, s)
+	s.lab = newLab(t, setting{module: tillModule(application, s.server.url), topics: []string{"pay", "other"}, change: s.server.connect}, s.answer)
+	s.shown()
+	if workers == 2 {
+		s.other = s.beside("w2").shown()
+		s.until("each has a partition", func() bool { return s.ownsOne() && s.other.ownsOne() })
+		if s.owns(1) {
+			s.near, s.far = 1, 0
+		}
+	}
+	time.Sleep(2 * time.Second)
+	return s
+}
+
+func (s *till) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	body, _ := io.ReadAll(r.Body) // invoke refuses a part of a request
+	answer, err := s.invoke(r.Context(), protocol.TypeName{}, body)
+	if status, is := errors.AsType[errStatus](err); is {
+		w.WriteHeader(int(status))
+		return
+	} else if err != nil {
+		panic(http.ErrAbortHandler)
+	}
+	w.Header().Set("Content-Type", "application/octet-stream")
+	_, _ = w.Write(answer)
+}
+
+func (s *till) answer(ctx context.Context, c *callOf, r *reply) error {
+	if c.target.Type.Name == "f" {
+		return s.serve(ctx, c, r)
+	}
+	for _, a := range c.arguments {
+		switch word, rest, _ := strings.Cut(string(a), " "); word {
+		case "status":
+			status, _ := strconv.Atoi(rest)
+			return errStatus(status)
+		case "hang":
+			<-ctx.Done()
+			return ctx.Err()
+		case "crash":
+			s.server.outage.Store(noProxy)
+			time.AfterFunc(3*time.Second, func() { s.server.outage.Store(0) })
+			return errFlaky
+		case "for":
+			r.send(functionAt(rest), "pay")
+		}
+	}
+	return nil
+}
+
+func (s *till) payment(n int, text string) { s.put("other", s.far, idIn(s.far, 2, n), text) }
+
+// payInOutage places orders, takes the server down, and writes their payments in time.
+func (s *till) payInOutage(orders int, outage int64) (ids []string) {
+	for n := range orders {
+		ids = append(ids, idIn(s.near, 2, n))
+		s.order(ids[n])
+	}
+	s.server.outage.Store(outage)
+	for n, id := range ids {
+		s.payment(n, "for "+id)
+	}
+	return ids
+}
+
+func (s *till) expectPaid(ids []string) {
+	s.t.Helper()
+	s.server.outage.Store(0)
+	time.Sleep(10 * time.Second)
+	for _, id := range ids {
+		s.expect(id, "1:order", "2:pay", "3:due")
+	}
+}
+
+func TestADeadlineWaitsForFewPaymentsWhoseServerIsDown(t *testing.T) {
+	for i, outage := range []int64{noProxy, 502, 503, 504} {
+		orders, workers := 1+i%2*3, 1+i/2
+		inBothOrders(t, fmt.Sprintf("outage %d, %d orders, %d workers", outage, orders, workers), func(t *testing.T, order string) {
+			s := newTill(t, order, workers)
+			ids := s.payInOutage(orders, outage)
+			for range 4 {
+				time.Sleep(5 * time.Second)
+				if s.status().Healthy {
+					t.Error("the status has no problem while the server is down")
+				}
+			}
+			s.expectPaid(ids)
+			if status := s.status(); !status.Healthy || s.hasNote(control.NoteOutOfOrder, "") {
+				t.Errorf("after the outage, the status is %+v", status)
+			}
+		})
+	}
+}
+
+func TestByTimeAServerWithoutConnectionsIsAwaitedBeyondTimersWait(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		s := newTill(t, byTime+"  timersWait: 10s\n", 2)
+		ids := s.payInOutage(2, noProxy)
+		time.Sleep(150 * time.Second) // Calls end, and their addresses are parked.
+		s.expectPaid(ids)
+	})
+}
+
+func TestADeadlineWaitsWhileServersComeBackOneByOne(t *testing.T) {
+	inBothOrders(t, "", func(t *testing.T, order string) {
+		s := newTill(t, order, 1)
+		ids := s.payInOutage(2, 502)
+		time.Sleep(2 * toPay)
+		s.server.outage.Store(0)
+		s.payment(9, "nothing")
+		time.Sleep(100 * time.Millisecond)
+		s.server.outage.Store(502)
+		time.Sleep(toPay)
+		s.expectPaid(ids)
+	})
+}
+
+func TestAMessageThatLooksLikeAnOutageHoldsTimersForABoundedTime(t *testing.T) {
+	const timersWait = 20 * time.Second
+	for _, poison := range []string{"status 502", "status 504", "hang", "crash"} {
+		inBothOrders(t, poison, func(t *testing.T, order string) {
+			s := newTill(t, order+"  timersWait: 20s\n", 1)
+			s.payment(0, poison)
+			time.Sleep(11 * time.Second) // An attempt has timed out.
+			if s.status().Healthy {
+				t.Error("the status has no problem")
+			}
+			time.Sleep(2 * timersWait)
+			s.putFor("A", "order")
+			time.Sleep(toPay + 10*time.Second) // The crashes delay all calls.
+			s.expect("A", "1:order", "2:due")
+		})
+	}
+}
+
+func TestAnAddressThatFailsBesideAnswersHoldsNoTimer(t *testing.T) {
+	for _, poison := range []string{"status 502", "status 500", "hang"} {
+		inBothOrders(t, poison, func(t *testing.T, order string) {
+			s := newTill(t, order, 1)
+			s.payment(0, poison)
+			for second := range 20 {
+				s.payment(1, "nothing")
+				if time.Sleep(time.Second); second == 7 {
+					s.order("A")
+				}
+			}
+			ordered, _ := s.orderedAt.Load("A")
+			if late := s.lateness("A", ordered.(time.Time).Add(toPay)); late > time.Second {
+				t.Errorf("the deadline is %v late", late)
+			}
+		})
+	}
+}
+
+func TestAnAddressThatGetsNoMoreCallsEndsTheWaitForItsServer(t *testing.T) {
+	for _, action := range []control.Action{control.ActionSkip, control.ActionPause} {
+		inBothOrders(t, string(action), func(t *testing.T, order string) {
+			s := newTill(t, order, 1)
+			due := s.order("A")
+			s.payment(0, "status 502")
+			time.Sleep(2 * toPay)
+			payment := protocol.Address{Type: protocol.TypeName{Namespace: "test", Name: "g"}, ID: idIn(s.far, 2, 0)}
+			if _, err := s.worker.Control().Change(t.Context(), payment, control.Change{Action: action, Caller: "ann"}); err != nil {
+				t.Fatal(err)
+			}
+			if late := s.lateness("A", due); late < toPay || late > toPay+3*time.Second {
+				t.Errorf("the deadline is %v late", late)
+			}
+		})
+	}
+}
+
+func TestTheNextOwnerWaitsForAServerThatIsDown(t *testing.T) {
+	inBothOrders(t, "", func(t *testing.T, order string) {
+		s := newTill(t, order, 2)
+		ids := s.payInOutage(2, 502)
+		time.Sleep(2 * toPay)
+		s.other.kill()
+		s.until("the first worker has both partitions", func() bool { return s.owns(0, 1) })
+		time.Sleep(2 * toPay)
+		s.expectPaid(ids)
+		if late := s.lateness("next", s.order("next")); late > time.Second {
+			t.Errorf("the next deadline is %v late", late)
+		}
+	})
+}
+
+func TestAReloadToAnotherServerEndsTheWait(t *testing.T) {
+	inBothOrders(t, "", func(t *testing.T, order string) {
+		s := &till{far: 1}
+		s.server = newMortalServer(t, s)
+		text := tillModule(order, s.server.url)
+		s.lab = newLab(t, setting{module: text, topics: []string{"pay", "other"}, change: s.server.connect}, s.answer)
+		file := newModuleFile(s.lab, text)
+		s.up()
+		ids := s.payInOutage(1, noProxy)
+		time.Sleep(2 * toPay)
+		file.change(s.server.url, newMortalServer(t, s).url)
+		time.Sleep(2 * durations.DefaultTimersWait) // A call in flight ends as it began.
+		s.expect(ids[0], "1:order", "2:pay", "3:due")
+	})
+}
+
+// The address has a state for ten seconds. A message for it is written in time, to a sender.
+func TestExpiryWaitsForASenderWhoseServerIsDown(t *testing.T) {
+	seen := statefun.Value[string]("seen", statefun.ExpireAfterWrite(10*time.Second))
+	check := func(ctx *statefun.Context, _ statefun.Message) error {
+		was, err := seen.Get(ctx)
+		seen.Set(ctx, "old")
+		ctx.Egress("test/out", statefun.KafkaRecord{Topic: "out", Key: ctx.Self().ID, Value: []byte("found " + was)})
+		return err
+	}
+	forward := func(ctx *statefun.Context, _ statefun.Message) error {
+		ctx.Send(statefun.TypeName("test/f").At(ctx.Self().ID), statefun.String.Of(""))
+		return nil
+	}
+	for _, outage := range []int64{noProxy, 502} {
+		inBothOrders(t, fmt.Sprint(outage), func(t *testing.T, order string) {
+			handler, err := statefun.NewHandler(statefun.Function{Type: "test/f", States: []statefun.State{seen}, Invoke: check},
+				statefun.Function{Type: "test/g", Invoke: forward})
+			if err != nil {
+				t.Fatal(err)
+			}
+			server := newMortalServer(t, handler)
+			l := newLab(t, setting{module: tillModule(order, server.url), topics: []string{"pay", "other"}, change: server.connect}, nil)
+			l.up()
+			l.put("other", 0, "A", "x")
+			l.expect("A", "found ")
+			server.outage.Store(outage)
+			l.put("other", 0, "A", "x")
+			time.Sleep(25 * time.Second)
+			server.outage.Store(0)
+			l.expect("A", "found ", "found old")
+		})
+	}
+}
+
+// The loop's record is an hour old, and its queue is empty after each answer.
+func TestByTimeAnEndlessLoopHoldsTheFunctionsBehindItForAMinute(t *testing.T) {
+	for _, reaches := range []string{"test/f", "test/g, test/f"} {
+		virtual.Subtest(t, reaches, func(t *testing.T) {
+			text := strings.Replace(shopModule(byTime), "topic: other,", "topic: other, reaches: ["+reaches+"],", 1)
+			l := newLab(t, setting{module: text, topics: []string{"pay", "other"}}, func(ctx context.Context, c *callOf, r *reply) error {
+				switch {
+				case c.target.Type.Name == "f":
+					return echo(ctx, c, r)
+				case c.target.ID == "loop":
+					time.Sleep(200 * time.Millisecond)
+					r.send(c.target, "again")
+				default:
+					r.send(functionAt("A"), "done")
+				}
+				return nil
+			})
+			l.putAt(time.Now().Add(-time.Hour), "other", 0, "loop", "begin")
+			l.putAt(time.Now().Add(-time.Hour/2), "other", 0, "job", "begin")
+			l.up()
+			if time.Sleep(55 * time.Second); len(l.outputs()["A"]) > 0 {
+				t.Error("the later job has overtaken a short loop")
+			}
+			time.Sleep(10 * time.Second)
+			l.expect("A", "1:done")
+			if !l.hasNote(control.NoteOutOfOrder, "") {
+				t.Error("the status has no note")
+			}
+		})
+	}
+}
