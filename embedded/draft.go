@@ -54,7 +54,6 @@ func (d *draft) module(a *App) (*module.Module, error) {
 		return nil, err
 	}
 	d.bindRoutes(m, a.log)
-	d.warnOfSharedTypeNames()
 	d.warnOfAdminOptions(a)
 	m.Warnings = append(m.Warnings, d.warnings...)
 	module.SortProblems(m.Warnings)

@@ -48,7 +48,6 @@ func Sink[T any](app *App, id statefun.TypeName, t statefun.Type[T], deliver fun
 		case t.Name() == "":
 			d.add(at, fmt.Sprintf("sink %q: the type of its values is missing", id), "make it with statefun.JSON, Protobuf, Bytes or NewType")
 		}
-		d.warnOfTypeName(at, fmt.Sprintf("sink %q", id), t.Name())
 		d.parts.Sinks = append(d.parts.Sinks, module.Sink{ID: parsed, Position: at})
 		decode := decoderOf(t, app.log)
 		d.sinks[parsed] = outbox.Callback(func(ctx context.Context, item outbox.Item) error {

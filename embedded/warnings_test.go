@@ -1,7 +1,6 @@
 package embedded
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -11,8 +10,6 @@ import (
 )
 
 func TestLikelyMistakesOfDeclarationsGetOneWarning(t *testing.T) {
-	type placed struct{ ID string }
-	type refunded struct{ ID string }
 	raw, keyed := statefun.Bytes("a/raw"), ByKey[[]byte]("a/order")
 	nothing := func(*statefun.Context, statefun.Message) error { return nil }
 	ingresses := func(all ...Ingress) func(*App) {
@@ -33,7 +30,6 @@ func TestLikelyMistakesOfDeclarationsGetOneWarning(t *testing.T) {
 		{ingresses(Topics("a/x", statefun.Int64, func(Record[int64], *Router) error { return nil }, "x")), "reads io.statefun.types/long from a protobuf message"},
 		{ingresses(Go("a/x", statefun.String, ByKey[string]("a/order"))), ""},
 		{ingresses(Topics("a/x", statefun.Text("io.statefun.types/str"), ByKey[string]("a/order"), "x")), "is not a type of the SDKs"},
-		{ingresses(Topics("a/x", statefun.Bytes("raw"), keyed, "x")), `ingress "a/x": no value of its type can be sent`},
 		{ingresses(Topics("a/x", raw, ByKey[[]byte]("a/order", "a/order"), "x")), "has the target a/order twice"},
 		{ingresses(Topics("a/x", raw, keyed, "in")), "ingresses a/in and a/x both send topic in to a/order"},
 		{ingresses(Topics("a/x", raw, ByKey[[]byte]("a/audit"), "in")), ""},
@@ -43,14 +39,8 @@ func TestLikelyMistakesOfDeclarationsGetOneWarning(t *testing.T) {
 		{ingresses(Go("a/x", raw, keyed).OnInvalid(Fail).OnInvalid(Skip)), "OnInvalid is given 2 times"},
 		{ingresses(Topics("a/x", raw, ByKey[[]byte](), "x").InBatches("a/store", 5, 0).InBatches("a/store", 9, time.Second)), "InBatches for a/store is given 2 times"},
 		{ingresses(Topics("a/x", raw, ByKey[[]byte](), "x").InBatches("a/store", 5, 0).InBatches("a/index", 9, time.Second)), ""},
-		{ingresses(Topics("a/x", statefun.JSON[placed]("a/P"), ByKey[placed]("a/order"), "x"), Go("a/y", statefun.JSON[refunded]("a/P"), ByKey[refunded]("a/order"))),
-			"both types have the name a/P"},
-		{ingresses(Topics("a/x", statefun.JSON[placed]("a/P"), ByKey[placed]("a/order"), "x"), Go("a/y", statefun.JSON[*placed]("a/P"), ByKey[*placed]("a/order"))), ""},
 		{func(a *App) { a.Remote("b/f", "http://b/", MaxAttempts(3), MaxAttempts(100)) }, `function "b/f": MaxAttempts is given 2 times`},
 		{func(a *App) { a.Remote("b/f", "http://b/", Generation2("x"), Generation2("y")) }, ""},
-		{func(a *App) {
-			Sink(a, "a/out", statefun.Text("alarm"), func(context.Context, Delivery[string]) error { return nil })
-		}, `sink "a/out": no value of its type can be sent`},
 		{properties("auto.offset.reset", "earliest"), "auto.offset.reset in Options.Properties has no effect"},
 		{properties("group.id", "other"), "group.id in Options.Properties has no effect"},
 		{properties("bootstrap.servers", "other:9092"), "bootstrap.servers in Options.Properties has no effect"},
