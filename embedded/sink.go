@@ -90,7 +90,8 @@ func decodeDelivery[T any](expected statefun.TypeName, decode func([]byte) (T, e
 	for _, h := range r.Headers {
 		d.Headers = append(d.Headers, statefun.Header{Key: h.Key, Value: h.Value})
 	}
-	if d.Value, err = decode(r.Value); blamesValue(err) {
+	d.Value, err = decode(r.Value)
+	if blamesValue(err) {
 		err = undecodable(err)
 	}
 	return d, err

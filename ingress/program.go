@@ -95,7 +95,8 @@ func (d *Decoder) formatted(r *kgo.Record, value []byte) (_ *kgo.Record, schemaN
 	if err != nil {
 		return nil, "", d.undecodable(r, "its value cannot become a "+d.valueType.name, err)
 	}
-	if copied.Value = value; value == nil { // A zero of a simple type has no bytes, and is no tombstone.
+	copied.Value = value
+	if value == nil { // A zero of a simple type has no bytes, and is no tombstone.
 		copied.Value = []byte{}
 	}
 	return &copied, doc.name, nil

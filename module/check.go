@@ -38,9 +38,9 @@ func (r *reader) check() {
 	r.keepDeployed()
 	if len(r.module.Endpoints) > 0 && !r.lostEndpoints { // else a target may be that of one that is wrong
 		r.checkTargets()
-		r.checkSpelling()
+		checkSpelling(r)
 	}
-	r.checkRepeatedTargets()
+	checkRepeatedTargets(r)
 }
 
 // add says where a missing part can be added.
@@ -205,28 +205,38 @@ func (r *reader) checkTopicTargets(t IngressTopic, patterns []string) {
 }
 
 // checkRepeatedTargets warns of a function that gets the same message twice for each record, as it does after a line was copied.
-func (r *reader) checkRepeatedTargets() {
-	type delivery struct {
-		cluster, topic, types string
-		id                    RecordPart
-		format                Format
-		to                    TypeName
+func checkRepeatedTargets(r *reader) {
+	first := deliveries{}
+	for i := range r.module.Ingresses {
+		in := &r.module.Ingresses[i]
+		for j := range in.Topics {
+			first.add(r, in, &in.Topics[j])
+		}
 	}
-	first := map[delivery]TypeName{}
-	for _, in := range r.module.Ingresses {
-		for _, t := range in.Topics {
-			d := delivery{strings.Join(in.OtherCluster, ","), t.Topic, fmt.Sprint(t.ValueType, t.TypeFrom, t.Types), t.ID, t.Format, TypeName{}}
-			for _, d.to = range t.Targets {
-				switch other, twice := first[d]; {
-				case !twice:
-					first[d] = in.ID
-				case other == in.ID:
-					r.warn(t.Position, fmt.Sprintf("topic %s has the target %s twice, which gets each record twice", t.Topic, d.to), "name it once")
-				default:
-					r.warn(t.Position, fmt.Sprintf("ingresses %s and %s both send topic %s to %s, which gets each record twice", other, in.ID, t.Topic, d.to),
-						"check the topics and targets of both")
-				}
-			}
+}
+
+// A delivery is all that decides which message a function gets for a record.
+type delivery struct {
+	cluster, topic, types string
+	id                    RecordPart
+	format                Format
+	to                    TypeName
+}
+
+// deliveries has the first ingress that makes each delivery.
+type deliveries map[delivery]TypeName
+
+func (first deliveries) add(r *reader, in *Ingress, t *IngressTopic) {
+	for _, fn := range t.Targets {
+		d := delivery{strings.Join(in.OtherCluster, ","), t.Topic, fmt.Sprint(t.ValueType, t.TypeFrom, t.Types), t.ID, t.Format, fn}
+		switch other, twice := first[d]; {
+		case !twice:
+			first[d] = in.ID
+		case other == in.ID:
+			r.warn(t.Position, fmt.Sprintf("topic %s has the target %s twice, which gets each record twice", t.Topic, fn), "name it once")
+		default:
+			r.warn(t.Position, fmt.Sprintf("ingresses %s and %s both send topic %s to %s, which gets each record twice", other, in.ID, t.Topic, fn),
+				"check the topics and targets of both")
 		}
 	}
 }
@@ -257,14 +267,14 @@ func (r *reader) checkRoutes(in Ingress, t IngressTopic, patterns []string) {
 // nearest is didYouMean for names of the module, of which there may be many. It gives no more hints when it has looked at a great
 // number of them.
 func (r *reader) nearest(name string, known []string) string {
-	if !r.mayCompare(len(known)) {
+	if !mayCompare(r, len(known)) {
 		return ""
 	}
 	return didYouMean(name, known)
 }
 
 // mayCompare counts the names that a hint is about to look at, and reports whether that is within the bound.
-func (r *reader) mayCompare(names int) bool {
+func mayCompare(r *reader, names int) bool {
 	const most = 300_000
 	r.compared += names
 	return r.compared <= most

@@ -28,7 +28,7 @@ type mention struct {
 	at       Position
 }
 
-func (r *reader) mentions() (all []mention) {
+func mentions(r *reader) (all []mention) {
 	m := r.module
 	add := func(e evidence, key string, at Position, functions ...TypeName) {
 		for _, fn := range functions {
@@ -77,19 +77,20 @@ func (r *reader) mentions() (all []mention) {
 }
 
 // checkSpelling warns of a name for which there is less evidence than for a name that is almost the same.
-func (r *reader) checkSpelling() {
-	all := r.mentions()
+func checkSpelling(r *reader) {
+	all := mentions(r)
 	best, count := map[TypeName]evidence{}, map[TypeName]int{}
 	var names []TypeName
 	for _, m := range all {
-		if count[m.function]++; count[m.function] == 1 {
+		count[m.function]++
+		if count[m.function] == 1 {
 			names = append(names, m.function)
 		}
 		best[m.function] = max(best[m.function], m.evidence)
 	}
 	for _, m := range all {
 		fn := m.function
-		if best[fn] == ofEndpoint || count[fn] > 1 && best[fn] > ofSetting || !r.mayCompare(len(names)) {
+		if best[fn] == ofEndpoint || count[fn] > 1 && best[fn] > ofSetting || !mayCompare(r, len(names)) {
 			continue
 		}
 		meant := slices.IndexFunc(names, func(other TypeName) bool {

@@ -33,7 +33,7 @@ type Sink struct {
 // may be no files. The error is of type Errors and has all problems of both.
 func Assemble(files []string, parts Parts, opt Options) (*Module, error) {
 	r := newReader(opt)
-	docs := r.offerToOverrides(&parts)
+	docs := offerToOverrides(r, &parts)
 	r.readAll(files)
 	r.program(parts, docs)
 	return r.finish()
@@ -52,11 +52,11 @@ func (r *reader) program(p Parts, docs programDocuments) {
 		r.programApplication(*p.Application)
 	}
 	endpoints, ingresses := r.module.Endpoints, r.module.Ingresses
-	takeIn(p.Endpoints, docs.endpoints, r.programEndpoint, r.overriddenEndpoint)
-	takeIn(p.Ingresses, docs.ingresses, r.programIngress, r.overriddenIngress)
+	takeIn(p.Endpoints, docs.endpoints, r.programEndpoint, overriddenEndpoint)
+	takeIn(p.Ingresses, docs.ingresses, r.programIngress, overriddenIngress)
 	r.lostEndpoints = r.lostEndpoints || p.LostEndpoints || len(r.module.Endpoints) < len(endpoints)+len(p.Endpoints)
 	r.lostIngresses = r.lostIngresses || p.LostIngresses || len(r.module.Ingresses) < len(ingresses)+len(p.Ingresses)
-	takeIn(p.Egresses, docs.egresses, r.programEgress, r.overriddenEgress)
+	takeIn(p.Egresses, docs.egresses, r.programEgress, overriddenEgress)
 	for _, s := range p.Sinks {
 		r.programSink(s)
 	}

@@ -70,7 +70,7 @@ func (r *reader) programTopic(in *Ingress, t *IngressTopic) {
 	if t.Format.Value != "" {
 		r.blame(t.Position, part+": valueFormat", checkWord(string(t.Format.Value), valueFormats))
 	}
-	r.programValueType(part, t)
+	programValueType(r, part, t)
 	t.Tombstones = cmp.Or(t.Tombstones, TombstonesInvalid)
 	r.blame(t.Position, part+": tombstones", checkWord(t.Tombstones, tombstoneWords))
 	for _, fn := range t.Targets {
@@ -94,7 +94,7 @@ func (r *reader) programTopic(in *Ingress, t *IngressTopic) {
 }
 
 // programValueType is checkValueType for a topic of a program.
-func (r *reader) programValueType(part string, t *IngressTopic) {
+func programValueType(r *reader, part string, t *IngressTopic) {
 	const wayOut = "use statefun.Text or statefun.JSON when the producers send that; " +
 		"when they use the types of an SDK, override the ingress with valueFormat: protobuf in a file of Options.Modules"
 	format := t.Format.Value

@@ -36,23 +36,23 @@ func stated(text string) string {
 }
 
 // offerToOverrides makes the documents of a program, before the files are read.
-func (r *reader) offerToOverrides(p *Parts) (docs programDocuments) {
+func offerToOverrides(r *reader, p *Parts) (docs programDocuments) {
 	a := cmp.Or(p.Application, &Application{Position: p.At})
-	docs.application = r.programDocument(kindApplication, a.Position, a.statedKeys())
+	docs.application = programDocument(r, kindApplication, a.Position, a.statedKeys())
 	for _, e := range p.Endpoints {
-		docs.endpoints = append(docs.endpoints, r.programDocument(kindEndpointV2, e.Position, e.statedKeys()))
+		docs.endpoints = append(docs.endpoints, programDocument(r, kindEndpointV2, e.Position, e.statedKeys()))
 	}
 	for _, in := range p.Ingresses {
-		docs.ingresses = append(docs.ingresses, r.programDocument(kindIngress, in.Position, in.statedKeys(cmp.Or(r.opt.ApplicationID, a.ID))))
+		docs.ingresses = append(docs.ingresses, programDocument(r, kindIngress, in.Position, in.statedKeys(cmp.Or(r.opt.ApplicationID, a.ID))))
 	}
 	for _, e := range p.Egresses {
-		docs.egresses = append(docs.egresses, r.programDocument(kindEgress, e.Position, e.statedKeys()))
+		docs.egresses = append(docs.egresses, programDocument(r, kindEgress, e.Position, e.statedKeys()))
 	}
 	return docs
 }
 
 // programDocument returns nil for a part that is too large for a document. An override then finds none.
-func (r *reader) programDocument(kind string, at Position, spec map[string]any) *component {
+func programDocument(r *reader, kind string, at Position, spec map[string]any) *component {
 	text, _ := json.Marshal(spec) // It has only texts, numbers, lists and maps.
 	tree, problem := yamlfile.Document{Text: text}.Parse()
 	if problem != nil {
@@ -157,10 +157,11 @@ func readPart[T any](r *reader, c *component, list *[]T, read func(*reader, *obj
 }
 
 // overriddenEndpoint is programEndpoint for functions that an override changes.
-func (r *reader) overriddenEndpoint(c *component, declared Endpoint) {
+func overriddenEndpoint(c *component, declared Endpoint) {
+	r := c.spec.r
 	read := (*reader).endpointV2
 	if declared.Transport.Kind == TransportInProcess {
-		read = (*reader).endpointInProcess
+		read = endpointInProcess
 	}
 	readPart(r, c, &r.module.Endpoints, read, func(e *Endpoint, _ *object) {
 		e.Generation, e.States = declared.Generation, declared.States
@@ -168,7 +169,7 @@ func (r *reader) overriddenEndpoint(c *component, declared Endpoint) {
 }
 
 // endpointInProcess reads the keys of an endpoint that apply to functions in the program.
-func (r *reader) endpointInProcess(o *object) {
+func endpointInProcess(r *reader, o *object) {
 	const why = "the functions are called in this program"
 	e := Endpoint{Functions: read(o, "functions", Pattern{}, ParsePattern), Transport: DefaultTransport(TransportInProcess)}
 	for _, key := range []string{"urlPathTemplate", "canary", "wiring"} {
@@ -188,7 +189,8 @@ func (r *reader) endpointInProcess(o *object) {
 }
 
 // overriddenEgress is programEgress for an egress that an override changes.
-func (r *reader) overriddenEgress(c *component, declared Egress) {
+func overriddenEgress(c *component, declared Egress) {
+	r := c.spec.r
 	readPart(r, c, &r.module.Egresses, (*reader).egress, func(e *Egress, o *object) {
 		e.Address, e.IntoTopic = stated(e.Address), declared.IntoTopic
 		if !o.isOverridden("properties") {
@@ -198,7 +200,8 @@ func (r *reader) overriddenEgress(c *component, declared Egress) {
 }
 
 // overriddenIngress is programIngress for an ingress that an override changes.
-func (r *reader) overriddenIngress(c *component, declared Ingress) {
+func overriddenIngress(c *component, declared Ingress) {
+	r := c.spec.r
 	readPart(r, c, &r.module.Ingresses, (*reader).ingress, func(in *Ingress, o *object) {
 		in.Address, in.ConsumerGroupID = stated(in.Address), stated(in.ConsumerGroupID)
 		in.Routed, in.RoutesTo = declared.Routed, declared.RoutesTo
