@@ -117,4 +117,6 @@ var (
 	ErrBusy = errors.New("a call of this address is in flight, nothing was changed")
 	// ErrInvalid means that the change cannot be made, whoever asks.
 	ErrInvalid = errors.New("invalid change")
+	// ErrEmbedded means that a worker cannot reload its module, because a Go program has put it together.
+	ErrEmbedded = errors.New("this worker runs inside a Go program, which reads its module only at its start")
 )

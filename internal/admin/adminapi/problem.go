@@ -27,6 +27,7 @@ var answers = []struct {
 	{control.ErrNotWritten, http.StatusServiceUnavailable, "try again"},
 	{control.ErrNotFound, http.StatusNotFound, ""},
 	{control.ErrConflict, http.StatusPreconditionFailed, "read it again and send its ETag as If-Match"},
+	{control.ErrEmbedded, http.StatusPreconditionFailed, "restart the program to apply changes"},
 	{control.ErrBusy, http.StatusConflict, "try again later, or abandon the call with ?abandon=true"},
 	{control.ErrInvalid, http.StatusUnprocessableEntity, ""},
 	{context.DeadlineExceeded, http.StatusGatewayTimeout, "try again"},

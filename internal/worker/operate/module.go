@@ -30,16 +30,13 @@ func (c *Control) Module(context.Context) (m control.Module, err error) {
 	}, err
 }
 
-// errNoFiles is for a worker in a Go program.
-var errNoFiles = fmt.Errorf("%w: this worker has no module files: its program declares the module", control.ErrConflict)
-
 // Reload is control.Worker's.
 func (c *Control) Reload(ctx context.Context, r control.Reload) (done control.Reloaded, err error) {
 	if err := c.started(); err != nil {
 		return done, err
 	}
 	if c.files == nil {
-		return done, errNoFiles
+		return done, control.ErrEmbedded
 	}
 	select { // one at a time: each compares with what the one before has left
 	case c.reloads <- struct{}{}:
