@@ -1,7 +1,6 @@
 package horizon
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -149,9 +148,8 @@ func (o *timeOrder) cycleNotes() (list []control.Note) {
 		}
 		list = append(list, control.Note{
 			Kind: control.NoteCycle, What: "a cycle slows the backlog of " + f.Function.String(), Since: f.slowFrom,
-			Why: "its timers wait for earlier messages from " + strings.Join(append(names, "its other ids"), ", "),
-			Advice: fmt.Sprintf("If its timers need not wait for those, remove the last mention of %s from reaches of topic %s; "+
-				"in Python, give the sender sends_to=[…]", f.Function, strings.Join(f.ClosedBy, " and ")),
+			Why:    "its timers wait for earlier messages from " + strings.Join(append(names, "its other ids"), ", "),
+			Advice: "If its timers need not wait for those, " + o.adviser.onCycle(f.Function, f.ClosedBy),
 		})
 	}
 	return list
