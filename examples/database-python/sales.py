@@ -7,7 +7,9 @@ from datetime import datetime, timedelta
 
 import statefun_kafka as sf
 
-app = sf.App("sales", backlog_order="time")
+# The program reads its own topic days. By time, a restart would write old timestamps there, which status reports.
+# The totals are the same in both orders, because a sale's timestamp selects its day.
+app = sf.App("sales", backlog_order="arrival")
 
 TABLES = """
 CREATE TABLE IF NOT EXISTS sales (shop text, cents integer);

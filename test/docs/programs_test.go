@@ -97,6 +97,26 @@ func TestProgramsThatUseTimeStateTheirBacklogOrder(t *testing.T) {
 	}
 }
 
+// By time, output has the timestamp of its input. So after each restart, status would report the old
+// timestamps in a topic that the program both writes and reads.
+func TestProgramsByTimeDoNotReadTheirOwnOutput(t *testing.T) {
+	t.Parallel()
+	publishes, found := regexp.MustCompile(`\.publish\(("[^"]+")`), 0
+	for _, p := range append(programsOfPages(t), programsOfExamples(t)...) {
+		if !strings.Contains(p.code, `backlog_order="time")`) {
+			continue
+		}
+		for _, written := range publishes.FindAllStringSubmatch(p.code, -1) {
+			if found++; regexp.MustCompile(`topic=(\[[^]]*|\{[^}]*|sf\.Topic\()?` + regexp.QuoteMeta(written[1])).MatchString(p.code) {
+				t.Errorf("a program of %s goes by time and reads its own topic %s: send a message, or state arrival", p.name, written[1])
+			}
+		}
+	}
+	if found < 10 {
+		t.Errorf("only %d outputs were found in programs that go by time", found)
+	}
+}
+
 func TestProgramsInGoStopAtSIGTERM(t *testing.T) {
 	t.Parallel()
 	found := 0
