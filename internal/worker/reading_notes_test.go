@@ -15,6 +15,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wire"
@@ -27,6 +28,7 @@ type sensors struct {
 	*lab
 	done    atomic.Int64 // commands "end"
 	failing atomic.Bool
+	runs    atomic.Bool // the functions are workflows
 }
 
 func newSensors(t *testing.T, module string) *sensors {
@@ -34,7 +36,9 @@ func newSensors(t *testing.T, module string) *sensors {
 	pager := memnet.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(pager.Close)
 	module += fmt.Sprintf("---\nkind: statefun-kafka.v1/http-egress\nspec: {id: test/bank, url: %q}\n", pager.URL+"/")
-	s.lab = newLab(t, setting{module: module, topics: []string{"pay", "other"}, change: func(c *Config) { c.Functions = wire.InProcess(s.invoke) }}, echo)
+	s.lab = newLab(t, setting{module: module, topics: []string{"pay", "other", "prices"}, change: func(c *Config) {
+		c.Functions = wire.InProcess(s.invoke)
+	}}, echo)
 	return s
 }
 
@@ -45,12 +49,18 @@ func (s *sensors) invoke(_ context.Context, _ protocol.TypeName, request []byte)
 		return nil, err
 	case s.failing.Load():
 		return nil, errors.New("not yet")
+	case s.runs.Load() && !c.knows("journal"):
+		return missingOf(workflow.JournalType, "journal"), nil
 	case !c.knows("muted"):
 		return missingFor("muted", 10*time.Minute), nil
 	}
 	var r reply
 	for _, a := range c.arguments {
-		s.obey(c.target, string(a), &r)
+		commands := strings.Trim(string(a), `"`) // web clients send JSON
+		if strings.HasPrefix(commands, "{") {    // a tick
+			commands = "after 2s end"
+		}
+		s.obey(c.target, commands, &r)
 	}
 	return r.bytes(), nil
 }
@@ -168,6 +178,62 @@ func TestOnlyTheMessagesBehindAFailingOneHaveALag(t *testing.T) {
 			s.expectNote(control.NoteBacklogOrder, want...)
 		})
 	}
+}
+
+func TestCallsThatGoByTheClockInBothOrdersGetNoNote(t *testing.T) {
+	const everyMinute = "---\nkind: statefun-kafka.v1/schedule\nspec: {function: test/f, id: test/tick, cron: '* * * * *', missed: all}\n"
+	put := func(s *sensors) { s.putFor("A", "after 2s end") }
+	for name, c := range map[string]struct {
+		module string
+		send   func(*sensors)
+		want   []string
+	}{
+		"a record, for comparison": {moduleText, put, []string{"a delay of 2s"}},
+		"a workflow":               {moduleText, func(s *sensors) { s.runs.Store(true); put(s) }, nil},
+		"a web request": {webModule, func(s *sensors) {
+			s.gets(s.asks("POST", "/test/f/A", `"after 2s end"`, "Prefer", "wait=1"), http.StatusAccepted, "")
+		}, nil},
+		"a schedule": {moduleText + everyMinute, func(*sensors) { time.Sleep(time.Minute) }, nil},
+	} {
+		onVirtualClock(t, name, func(t *testing.T) {
+			s := newSensors(t, strings.Replace(c.module, "  functions: test/*\n", "  functions: test/*\n  maxNumBatchRequests: 1\n", 1))
+			s.failing.Store(true)
+			s.up()
+			s.settled()
+			c.send(s)
+			c.send(s) // This message waits behind the failing one.
+			time.Sleep(70 * time.Second)
+			s.failing.Store(false)
+			time.Sleep(time.Minute) // the longest backoff
+			s.until("both timers fire", func() bool { return s.done.Load() >= 2 })
+			s.expectNote(control.NoteBacklogOrder, c.want...)
+		})
+	}
+}
+
+func TestTheOldRowsOfATableGetNoNoteBesideABacklog(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		s := newSensors(t, tableModule(""))
+		s.putAt(time.Now().Add(-24*time.Hour), "prices", 0, "A", "mute nothing")
+		s.putAt(time.Now().Add(-24*time.Hour), "prices", 1, "B", "mute nothing")
+		s.putAt(time.Now().Add(-time.Hour), "in", 0, "C", "end")
+		s.up()
+		s.await()
+		s.expectNote("")
+	})
+}
+
+func TestByTimeOldTimesWithoutABacklogMoveNoTTL(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		s := newSensors(t, shopModule(byTime))
+		s.up()
+		time.Sleep(6 * time.Second)
+		s.putAt(time.Now().Add(-time.Hour), "in", 0, "A", "mute page end")
+		s.await()
+		if s.hasNote(control.NoteMovedTTL, "test/f") {
+			t.Error("a TTL counts as moved, although it starts at the record's arrival without a request too")
+		}
+	})
 }
 
 func TestATimerThatAnOutageHasDelayedHasALag(t *testing.T) {
