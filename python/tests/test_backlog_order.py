@@ -87,6 +87,7 @@ def test_the_note_names_both_values_and_either_ends_it(use, function):
     assert note.startswith(f"t/f has {use},")
     assert 'backlog_order="time" for rules over a stream' in note
     assert 'backlog_order="arrival", the default, for conversations' in note
+    assert "needs all workers stopped" in note
     assert [note_on_backlog_order(app_of(function, backlog_order=order)) for order in ("arrival", "time")] == [None, None]
 
 

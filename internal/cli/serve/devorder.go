@@ -15,7 +15,8 @@ func askForBacklogOrder(p *cli.Program, m *module.Module) {
 	}
 	p.Log.Warn("the module declares timers or a TTL, so results after an outage or on an old topic depend on backlogOrder, which it does not state. " +
 		"Give the application backlogOrder: time for rules over a stream, which go by the timestamps of the records, " +
-		"or backlogOrder: arrival, the default, for conversations with the outside, which go by the clock")
+		"or backlogOrder: arrival, the default, for conversations with the outside, which go by the clock. " +
+		"In a deployed application, a change to time needs all workers stopped")
 }
 
 // declaresTime reports whether a handwritten module has timers or a TTL. Most timers and TTLs show

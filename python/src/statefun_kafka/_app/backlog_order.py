@@ -34,7 +34,8 @@ def note_on_backlog_order(app: App) -> str | None:
             return (
                 f"{bound.name} has {use}, so its results after an outage or on an old topic depend on backlog_order, which sf.App(…) "
                 'does not state. Write backlog_order="time" for rules over a stream, which go by the timestamps of the records, '
-                'or backlog_order="arrival", the default, for conversations with the outside, which go by the clock'
+                'or backlog_order="arrival", the default, for conversations with the outside, which go by the clock. '
+                'In a deployed application, a change to "time" needs all workers stopped'
             )
     return None
 
