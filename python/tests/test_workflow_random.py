@@ -167,7 +167,9 @@ def test_calls_cut_at_random_give_what_one_straight_run_gives(seed, monkeypatch)
         assert len(messages) < 1000, "the run does not end"
         others.append(stamped(*chance.choice(possible or [lambda: (b"", app._encode(Cancel()))])()))
         if ended:
-            message, retries = (b"", app._encode(Retry(force=True))), retries - 1
+            asked = [each.name for each in single.end()[b"history"].steps if each.asks() and each.done]
+            retry = Retry(chance.choice(["", *asked[:1], *asked[-1:]]), new_key=chance.random() < 0.5, force=True)
+            message, retries = (b"", app._encode(retry)), retries - 1
         elif messages and (not possible or chance.random() < 0.15):
             message = b"", app._encode(chance.choices([Cancel(), Wake(lost="*"), Note(str(len(messages)))], [1, 1, 8])[0])
         else:
