@@ -121,21 +121,6 @@ func TestARouteGetsTheValuesOfASchemaRegistry(t *testing.T) {
 	}
 }
 
-// The SDK's warnings go to the next application that starts, so this test does not run in parallel.
-func TestAProgramWithOnlyRemoteFunctionsIsWarnedOfItsTypes(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		o, log := quiet(t), newLog()
-		o.Logger = log.logger()
-		app := embedded.New("shop", o)
-		app.Ingress(embedded.Topics("shop/in", statefun.Text("noslash"), embedded.ByKey[string](shelfType), "in"))
-		app.Remote(shelfType, "http://127.0.0.1:1/")
-		start(t, app)
-		if said := fmt.Sprint(log.lines()); !strings.Contains(said, `"noslash"`) {
-			t.Errorf("the log has %s", said)
-		}
-	})
-}
-
 func TestRecordsOfByKeyGetTheAdviceOfAModule(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		o, log := quiet(t), newLog()

@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -62,5 +63,21 @@ func TestLikelyMistakesOfDeclarationsGetOneWarning(t *testing.T) {
 		if len(m.Warnings) != min(len(c.want), 1) || !strings.Contains(got, c.want) {
 			t.Errorf("got %s, want %q", got, c.want)
 		}
+	}
+}
+
+// The next application that starts or is called takes the SDK's warnings, so this test must not run in parallel.
+func TestAProgramWithOnlyRemoteFunctionsIsWarnedOfItsTypes(t *testing.T) {
+	var log strings.Builder
+	functions := func() {
+		if call, err := invoke(nil, false, slog.New(slog.NewTextHandler(&log, nil))); call != nil || err != nil {
+			t.Fatalf("there are functions, or the error %v", err)
+		}
+	}
+	functions() // It takes the warnings that earlier tests have left.
+	statefun.Text("noslash")
+	functions()
+	if !strings.Contains(log.String(), "noslash") {
+		t.Errorf("the log has %s", &log)
 	}
 }
