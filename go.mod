@@ -12,8 +12,6 @@ require (
 	github.com/aws/aws-sdk-go-v2/feature/ec2/imds v1.20.16 // tests only: names the address of a mock
 	github.com/aws/aws-sdk-go-v2/service/sts v1.57.2
 	github.com/bufbuild/protocompile v0.14.1 // parses the schemas of topics in Protobuf, which registries give as text
-	github.com/chromedp/cdproto v0.161.4 // tests only, with chromedp
-	github.com/chromedp/chromedp v0.24.8 // tests only: the console in a real browser
 	github.com/cockroachdb/pebble/v2 v2.1.7 // ordered store in pure Go; after a crash it holds a prefix of what was written, also without its write-ahead log
 	github.com/danielgtaylor/huma/v2 v2.37.3 // derives the admin API's OpenAPI document from Go types, and checks requests against it
 	github.com/goccy/go-yaml v1.19.2 // keeps the line and column of every node, which errors about module.yaml name
@@ -50,7 +48,6 @@ require (
 	github.com/aws/aws-sdk-go-v2/service/sso v1.41.2 // indirect
 	github.com/aws/aws-sdk-go-v2/service/ssooidc v1.46.2 // indirect
 	github.com/aws/smithy-go v1.31.2 // indirect
-	github.com/go-json-experiment/json v0.0.0-20260213210345-44df1a37e875 // indirect
 	github.com/google/uuid v1.6.0 // indirect
 	github.com/parquet-go/bitpack v1.1.1 // indirect
 	github.com/parquet-go/jsonlite v1.5.7 // indirect

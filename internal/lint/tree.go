@@ -46,7 +46,10 @@ type text struct {
 	content []byte
 }
 
-// load reads the module at root. Testdata, what package managers make, hidden folders and modules of their own are left out.
+// browserTests is a module of its own only to keep the browser's driver from users. The rules hold for it as for all other tests.
+const browserTests = "test/console"
+
+// load reads the module at root. Testdata, what package managers make, hidden folders and other modules than browserTests are left out.
 func load(root string) (*tree, error) {
 	sources := map[string][]byte{}
 	err := filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error {
@@ -58,7 +61,7 @@ func load(root string) (*tree, error) {
 			return err
 		}
 		if entry.IsDir() {
-			if rel != "." && skipped(name, entry.Name()) {
+			if rel != "." && filepath.ToSlash(rel) != browserTests && skipped(name, entry.Name()) {
 				return filepath.SkipDir
 			}
 			return nil

@@ -11,7 +11,10 @@ import (
 	"strings"
 )
 
-const mainPackage = "github.com/statefun-kafka/statefun-kafka/cmd/statefun-kafka"
+const (
+	mainModule  = "github.com/statefun-kafka/statefun-kafka"
+	mainPackage = mainModule + "/cmd/statefun-kafka"
+)
 
 // Build makes the worker's program at path, with the race detector when STATEFUN_E2E_RACE is set. Flags are further ones of go build.
 //
@@ -24,27 +27,30 @@ func Build(ctx context.Context, path string, flags ...string) (err error) {
 		flags = append(flags, "-race")
 	}
 	if alone {
-		return build(ctx, path, flags...)
+		return build(ctx, ".", path, flags...)
 	}
-	module, err := exec.CommandContext(ctx, "go", "env", "GOMOD").Output()
+	// The caller may be in a module of its own, whose go.mod lacks what only the program needs.
+	listed, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}", mainModule).Output()
 	if err != nil {
 		return fmt.Errorf("find the checkout: %w", err)
 	}
-	shared := filepath.Join(filepath.Dir(strings.TrimSpace(string(module))), "bin", "tests", name)
+	checkout := strings.TrimSpace(string(listed))
+	shared := filepath.Join(checkout, "bin", "tests", name)
 	unlock, err := Lock(shared + ".lock")
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
-	if err := build(ctx, shared, flags...); err != nil {
+	if err := build(ctx, checkout, shared, flags...); err != nil {
 		return err
 	}
 	return place(ctx, shared, path)
 }
 
-func build(ctx context.Context, path string, flags ...string) error {
+func build(ctx context.Context, folder, path string, flags ...string) error {
 	args := append([]string{"build", "-o", path}, flags...)
 	cmd := exec.CommandContext(ctx, "go", append(args, mainPackage)...)
+	cmd.Dir = folder
 	if slices.Contains(flags, "-race") {
 		cmd.Env = append(cmd.Environ(), "CGO_ENABLED=1") // the Makefile turns it off
 	}
