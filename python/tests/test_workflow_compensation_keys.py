@@ -1,13 +1,15 @@
 """After a retry, the key of a compensation goes only to the same compensation, and only while its work is not done anew."""
 
 import json
+from contextlib import suppress
+from datetime import timedelta
 
 import pytest
 from test_workflow_retry_keys import PREVIEW
 
 import statefun_kafka as sf
 from statefun_kafka.testing import TestKit
-from statefun_kafka.workflow import Cancel, Cancelled, Failed, Retry, Workflow
+from statefun_kafka.workflow import Cancel, Cancelled, Failed, Retry, Timeout, Workflow
 from statefun_kafka.workflow._address import cache, life_cycle
 from statefun_kafka.workflow._format import limits
 
@@ -216,6 +218,62 @@ def test_a_refund_is_made_again_only_after_a_new_charge(by_receipt):
     agency = Agency(code, "book o-1")
     assert agency.retry("book o-1 Rome", new_key=True) == ["book o-1"]
     assert [each.split()[0] for each in agency.retry("book o-1 Rome", step="run charge", new_key=True)] == ["charge", "refund"]
+
+
+def test_a_new_key_for_another_step_of_the_order_repeats_no_refund():
+    async def code(wf, do):
+        await do("book", "o-1")
+        receipt = await do("charge", "o-1 500")
+        try:
+            await do("book", "Rome")
+        except Failed:
+            await do("refund", f"o-1 {receipt}")
+            await do("give_back", "o-1")
+            raise
+
+    assert Agency(code, "book Rome").retry("book Rome", step="run book", new_key=True) == ["book o-1", "give_back o-1"]
+
+
+def test_a_payment_from_before_the_run_is_refunded_once():
+    async def code(wf, do):
+        try:
+            await do("book", wf.id)
+            await do("book", "Rome")
+        except Failed:
+            await do("refund", wf.id)
+            raise
+
+    assert Agency(code, "book x").retry("book Rome") == ["book x"]
+
+
+@pytest.mark.parametrize("new_key", [False, True])
+def test_the_only_charge_keeps_its_key_for_other_values_if_the_run_comes_the_same_way(new_key):
+    async def code(wf, do):
+        await do("book", "Rome")
+        with suppress(Failed):
+            await do("book", "Venice")
+        await do("charge", str(wf.now()))
+        await do("book", "Milan")
+
+    agency = Agency(code, "book Venice", "book Milan")
+    agency.requests.clear()  # the charge is to have other values
+    agency.kit.advance(timedelta(hours=1))
+    assert agency.retry("book Venice", step="run book", new_key=new_key) == ["book Rome"] * new_key + ["book Milan"]
+
+
+def test_a_charge_on_another_way_does_not_get_the_key_of_the_only_charge():
+    async def code(wf, do):
+        await do("book", "Rome")
+        with suppress(Timeout), wf.timeout(timedelta(hours=1)):
+            await do("charge", await wf.receive(str))
+        await do("charge", "500")
+        await do("book", "Milan")
+
+    agency = Agency(code, "book Milan")
+    agency.kit.advance(timedelta(hours=2))
+    agency.retry(step="run book")
+    agency.kit.send("t/w", "x", "20")
+    assert agency.done == ["book Rome", "charge 500", "charge 20", "book Milan"]
 
 
 def test_a_step_behind_a_failure_that_is_awaited_late_is_no_compensation():

@@ -57,6 +57,11 @@ def _has_succeeded(entry: Entry) -> bool:
     return entry.done > 0 and not was_refused(entry)
 
 
+def is_unfinished(entry: Entry) -> bool:
+    """Whether a step has not succeeded, or a time-out has expired."""
+    return not _has_succeeded(entry) if entry.asks() else entry.kind() == "timeout" and entry.done > 0
+
+
 def _is_failure(entry: Entry) -> bool:
     return was_refused(entry) or entry.kind() in ("timeout", "cancel")
 
@@ -104,7 +109,7 @@ def spend(history: Journal, journal: Journal, answered: Container[int], renewed:
             keys[key] = SpentKey(at, within, history.epoch, undoes, _has_succeeded(entry) or (old is not None and old.completed))
             names.append(entry.name)
     if keys or history.spent:
-        latest = [key_of(history, each) for each in history.steps if each.asks() and not _has_succeeded(each)]
+        latest = [key_of(history, each) for each in history.steps if is_unfinished(each)]
         epochs = {each.epoch for each in keys.values()}
         unfinished = {epoch: each for epoch, each in (before.unfinished | {history.epoch: latest}).items() if epoch in epochs}
         spent = Spent(keys, unfinished, before.renewed)

@@ -12,11 +12,13 @@ from collections.abc import Iterator
 from itertools import chain
 from typing import Any, NamedTuple
 
+from msgspec.structs import replace
+
 from .._format.checksums import words_of
 from .._format.journal import Entry, Journal, Spent
 from .._format.keys import key_of, own_key
 from .._format.names import BranchPath, StepName
-from .._format.spent import Identities, handler, result_of, was_refused
+from .._format.spent import Identities, handler, is_unfinished, result_of, was_refused
 from .recorder import Recorder
 
 
@@ -66,17 +68,33 @@ class Compensations:
     def change_arguments(self, entry: Entry) -> None:
         """A fix has changed the arguments of a step that is under way. Its key stays, unless a compensation was completed with it."""
         journal = self._recorder.journal
-        if (spent := self._spent.keys.get(key_of(journal, entry))) and spent.completed:
+        if (spent := self._spent.keys.get(key_of(journal, entry))) and spent.undoes and spent.completed:
             entry.own_key = own_key(journal, entry)
 
     def _choose(self, entry: Entry, work: _Work, identities: tuple[str, str]) -> None:
         journal, spent = self._recorder.journal, self._spent.keys
         usual = key_of(journal, entry)
         key = max(filter(None, map(self._free_key, identities)), key=lambda each: spent[each].epoch, default="")
+        if not key and self._is_same_step(entry, work, usual):
+            key = usual
         if not key or (spent[key].undoes and self._undoes_new_work(work, spent[key].epoch)):
             # Within a handler even a key that is not spent may be used: an older SDK has noted nothing in its retries.
             key = own_key(journal, entry) if work.handler or usual in spent else usual
         entry.own_key = "" if key == usual else key
+
+    def _is_same_step(self, entry: Entry, work: _Work, key: str) -> bool:
+        """Whether a step with other values is the one that had the key of its place, such as a charge with a new price.
+
+        That is so if it undoes nothing, was the only use of its function, and the run has come the same way.
+        """
+        journal, spent, place = self._recorder.journal, self._spent.keys.get(key), entry.place()
+        if not spent or spent.undoes or key in self._taken or work.path or " #" in place:
+            return False
+        if key_of(journal, replace(entry, key=f"{place} #2")) in self._spent.keys:
+            return False
+        unfinished = self._unfinished.get(spent.epoch, set())
+        earlier = journal.steps[: work.number]
+        return all(is_unfinished(each) == (key_of(journal, each) in unfinished) for each in earlier)
 
     def _free_key(self, identity: str) -> str:
         keys = self._by_identity.get(identity, [])
@@ -95,25 +113,26 @@ class Compensations:
 
         for key, work in self._repeated:
             is_peer = work.handler and (work.handler == compensation.handler or work.function == compensation.function)
-            if is_peer or work.path.is_beside(compensation.path) or self._has_closer_use(work, compensation):
+            if is_peer or work.path.is_beside(compensation.path) or any(self._closer_steps(work, compensation)):
                 continue
-            is_named = not work.words.isdisjoint(compensation.words)
+            shared = work.words & compensation.words
             others = self._sharing(compensation.words, compensation)
             if key not in unfinished and self._spent.renewed.get(key, 0) > epoch:
-                if is_named or not any(others):
+                if shared or not any(others):
                     return True
             # A step that had failed may have been compensated to be safe. Nobody has asked for a new key, so there must be no doubt.
-            elif is_named and compensation.handler and is_late(work):
+            # The run's id leaves doubt, because it also names what was done before the run, such as the payment of an order.
+            elif shared - words_of(self._recorder.id) and compensation.handler and is_late(work):
                 rivals = (each for each in others if not is_late(each))
-                if all(self._has_closer_use(each, compensation) for each in rivals):
+                if all(any(other.function == each.function for other in self._closer_steps(each, compensation)) for each in rivals):
                     return True
         return False
 
-    def _has_closer_use(self, work: _Work, compensation: _Work) -> bool:
-        """Whether another use of the step's function has all that the step shares with the compensation, and more."""
+    def _closer_steps(self, work: _Work, compensation: _Work) -> Iterator[_Work]:
+        """The steps that have all that the step shares with the compensation, and more."""
         shared = work.words & compensation.words
         others = self._sharing(compensation.words - shared, compensation)
-        return any(each.function == work.function and shared <= each.words for each in others)
+        return (each for each in others if shared <= each.words)
 
     def _sharing(self, words: set[str], compensation: _Work) -> Iterator[_Work]:
         """The steps that have one of the words, except for those of branches beside the compensation."""
