@@ -1,7 +1,6 @@
 package module
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 )
@@ -33,25 +32,6 @@ func TestWrongBatchesAreRefused(t *testing.T) {
 	} {
 		if _, err := loadText(t, withBatchTopics(topics...), Options{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", topics, err, want)
-		}
-	}
-}
-
-func TestABatchThatGetsATopicThroughTwoIngressesIsWarnedOf(t *testing.T) {
-	for second, want := range map[[2]string]int{{"kafka:1", "a/f"}: 1, {"kafka:1", "a/g"}: 0, {"other:1", "a/f"}: 0} {
-		m, err := loadText(t, withBatchTopics("targets: [a/f], batches: [{function: a/f}]")+fmt.Sprintf(`
----
-kind: statefun-kafka.v1/application
-spec: {id: shop, brokers: "kafka:1"}
----
-kind: io.statefun.kafka.v1/ingress
-spec: {id: a/second, address: %q, consumerGroupId: shop, forwardHeaders: true, topics: [{topic: t, valueType: a/v, targets: [%[2]s], batches: [{function: %[2]s}]}]}`,
-			second[0], second[1]), Options{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := strings.Count(fmt.Sprint(m.Warnings), "a/f also gets it from the ingress a/in"); got != want {
-			t.Errorf("%q: the warnings are %v", second, m.Warnings)
 		}
 	}
 }

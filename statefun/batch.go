@@ -82,9 +82,10 @@ type batchMark struct{ State }
 
 // A batch is what a call of Batches keeps for Once.
 type batch struct {
-	source  once.Source
-	records []givenRecord
-	leftOut *leftOutLog
+	source    once.Source
+	ingresses int64 // see protocol.IngressesKey
+	records   []givenRecord
+	leftOut   *leftOutLog
 
 	// The lock of the call guards these.
 	taken     bool  // Once runs, or has succeeded
@@ -212,6 +213,7 @@ func (b Batches[T]) decode(whole *batch) ([]Record[T], error) {
 		if err != nil {
 			return nil, err
 		}
+		whole.ingresses = max(whole.ingresses, h.ingresses)
 		given.place, given.hasKey = h.Place, h.key != nil
 		records[i] = Record[T]{Key: string(h.key), Value: value, Topic: topic, Partition: s.Partition, Offset: h.Offset, Timestamp: h.timestamp, given: given}
 	}
@@ -222,7 +224,7 @@ func (b Batches[T]) decode(whole *batch) ([]Record[T], error) {
 type batchHeaders struct {
 	once.Place
 	key, topic, source, topicID []byte
-	partition                   int64
+	partition, ingresses        int64
 	timestamp                   time.Time
 }
 
@@ -246,6 +248,8 @@ func readBatchHeaders(m Message) (found batchHeaders, err error) {
 			found.Offset, err = strconv.ParseInt(view(h.Value), 10, 64)
 		case protocol.GapKey:
 			found.Gap, err = strconv.ParseInt(view(h.Value), 10, 64)
+		case protocol.IngressesKey:
+			found.ingresses, err = strconv.ParseInt(view(h.Value), 10, 32)
 		case protocol.LeaderEpochKey:
 			found.Epoch, err = strconv.ParseInt(view(h.Value), 10, 32)
 		case timestampHeader:

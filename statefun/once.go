@@ -50,7 +50,7 @@ var (
 // records, and not only for the fresh ones, or a repeated call loses them. The name of the function
 // identifies what was written, so under a new name it writes again.
 //
-// On PostgreSQL, Once fails if another transaction keeps the partition's lock for three seconds.
+// On PostgreSQL, Once returns a [BusyError] after it has waited three seconds for the partition's lock.
 // SQLite has one writer at a time: give it a busy timeout, or call db.SetMaxOpenConns(1).
 func Once[T any](ctx *Context, db *sql.DB, records []Record[T], write func(tx Tx, fresh []Record[T]) error) error {
 	b, places, err := takeBatch(ctx, records)
@@ -58,13 +58,17 @@ func Once[T any](ctx *Context, db *sql.DB, records []Record[T], write func(tx Tx
 		return err
 	}
 	fresh := make([]Record[T], 0, len(records))
-	err = once.Write(ctx, db, once.Batch{Source: b.source, Places: places, Rehearsed: ctx.IsRehearsal()}, func(tx once.Tx, missing []int) error {
+	given := once.Batch{Source: b.source, Ingresses: b.ingresses, Places: places, Rehearsed: ctx.IsRehearsal()}
+	err = once.Write(ctx, db, given, func(tx once.Tx, missing []int) error {
 		for _, i := range missing {
 			fresh = append(fresh, records[i])
 		}
 		return write(tx, fresh)
 	})
-	if err != nil {
+	if errors.Is(err, once.ErrLocked) { // The holder may only be slow, so this must use up no attempt.
+		ctx.call.logger.WarnContext(ctx, "a batch waits for another transaction", "function", string(ctx.Self().Type), "error", err)
+		err = &BusyError{Err: err}
+	} else if err != nil {
 		err = fmt.Errorf("write to the database: %w", err)
 	} else if len(fresh) < len(records) && !ctx.IsRehearsal() {
 		b.leftOut.add(ctx, len(records)-len(fresh))

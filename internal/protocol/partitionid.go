@@ -25,6 +25,10 @@ const (
 	// it may be replayed, and neither is a compacted one that may have been read before. A missing
 	// header means 0.
 	GapKey = "statefun.kafka/gap"
+	// IngressesKey counts the ingresses through which the function gets a topic of this name, on any
+	// cluster. Only with 1 do gaps under another SourceKey hold nothing for this one. Only the first
+	// record of a call has the header, and workers of 0.8 do not set it.
+	IngressesKey = "statefun.kafka/ingresses"
 )
 
 // RehearsalState is a state without a value that marks the call of a batch as a rehearsal. Unlike

@@ -29,6 +29,22 @@ func otherNames(l lab) {
 	l.has("0 1 2 3 4 5 6")
 }
 
+// twoIngresses gives the even offsets to one name and the odd ones to another.
+func twoIngresses(l lab) {
+	for _, c := range []struct {
+		ingresses int
+		name      string
+		offset    int64
+	}{
+		{0, "in", 2}, {0, "t/b:in", 1}, {0, "t/b:in", 5}, // The worker is of 0.8.
+		{2, "in", 4}, {2, "in", 8}, {2, "t/b:in", 7}, {2, "t/b:in", 11},
+		{1, "in", 10}, {1, "in", 10}, // The second ingress was ahead when it was removed.
+	} {
+		l.call(l.store, requestThrough(c.ingresses, c.name, "id", nil, place{offset: c.offset, gap: 1}), 200)
+	}
+	l.has("1 2 4 5 7 8 10 11")
+}
+
 func otherTopics(l lab) {
 	for range 2 {
 		for _, topic := range [][2]string{{"in", "id"}, {"t/a:in", "other"}, {"t/a:within", "id"}, {"in", ""}, {"t/a:in", ""}} {

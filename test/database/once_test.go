@@ -78,6 +78,7 @@ func TestOnce(t *testing.T) {
 			"kit": cutsAndRepeats, "ranges": gapsReplaysAndEpochs, "side by side": sideBySide, "rehearsal": rehearsal,
 			"savepoint": savepoint, "again": usedAgain, "invalid": invalid, "bulk": bulk, "left open": leftOpen,
 			"other names": otherNames, "other topics": otherTopics, "names side by side": namesSideBySide,
+			"two ingresses": twoIngresses,
 		}
 		for name, habit := range badHabits() {
 			tests[name] = func(l lab) { writesNothing(l, habit) }
@@ -124,6 +125,11 @@ type place struct{ offset, gap, epoch int64 }
 func request(places ...place) *http.Request { return requestFrom("source", "id", nil, places...) }
 
 func requestFrom(name, topicID string, states []protocol.StateValue, places ...place) *http.Request {
+	return requestThrough(1, name, topicID, states, places...)
+}
+
+// requestThrough is of a function that gets the topic through so many ingresses. 0 stands for a worker of 0.8.
+func requestThrough(ingresses int, name, topicID string, states []protocol.StateValue, places ...place) *http.Request {
 	header := func(key string, value any) statefun.Header {
 		return statefun.Header{Key: key, Value: fmt.Append(nil, value)}
 	}
@@ -132,7 +138,11 @@ func requestFrom(name, topicID string, states []protocol.StateValue, places ...p
 		argument, _ := statefuntest.Forwarded(statefun.Int64.Of(p.offset+100*p.epoch), statefun.Origin{Topic: "in", Partition: 7, Offset: p.offset}).WithHeaders(
 			header(protocol.SourceKey, name), header(protocol.TopicIDKey, topicID), header(protocol.LeaderEpochKey, p.epoch), header(protocol.GapKey, p.gap),
 		).AppendBinary(nil)
-		invocations = append(invocations, protocol.AppendInvocation(nil, nil, argument))
+		var count []protocol.KafkaHeader
+		if invocations == nil && ingresses > 0 {
+			count = append(count, protocol.KafkaHeader(header(protocol.IngressesKey, ingresses)))
+		}
+		invocations = append(invocations, protocol.AppendInvocation(nil, nil, argument, count...))
 	}
 	to := protocol.Address{Type: protocol.TypeName{Namespace: "t", Name: "store"}, ID: "in-7"}
 	return httptest.NewRequest(http.MethodPost, "/", bytes.NewReader(protocol.AppendToFunction(nil, to, states, invocations)))

@@ -104,7 +104,7 @@ func namesTheHolder(l lab, written, timeout string) {
 	}
 	pid := freeze("t/a:in")
 	l.exec("SET lock_timeout = '" + timeout + "'")
-	l.exec(l.advised(`has the pid `+pid+`\. .* run (SELECT pg_terminate_backend\(`+pid+`\))`, l.call(l.store, span("t/b:in", 0, 2), 500)))
+	l.exec(l.advised(`has the pid `+pid+`\. .* run (SELECT pg_terminate_backend\(`+pid+`\))`, l.call(l.store, span("t/b:in", 0, 2), 429)))
 	l.exec("RESET lock_timeout")
 	l.call(l.store, span("t/b:in", 0, 2), 200)
 	l.has("0 1")

@@ -211,6 +211,25 @@ func (s *Sources) find(name string) (*module.Ingress, *module.IngressTopic) {
 	return nil, nil
 }
 
+// IngressesOf counts the ingresses that give a function batches of a topic with the name of a source's
+// topic. Their clusters are not compared, because one cluster can have several addresses, and a copy of a
+// cluster has the same topic ids.
+func (s *Sources) IngressesOf(fn module.TypeName, source string) (count int) {
+	_, topic := s.find(source)
+	if topic == nil {
+		return 0
+	}
+	for i := range s.c.Module.Ingresses {
+		for j := range s.c.Module.Ingresses[i].Topics {
+			t := &s.c.Module.Ingresses[i].Topics[j]
+			if _, takes := t.Batches[fn]; takes && t.Topic == topic.Topic {
+				count++
+			}
+		}
+	}
+	return count
+}
+
 // FilledByProgram reports whether the program itself produces to an ingress topic.
 func (s *Sources) FilledByProgram(topic string) bool {
 	for i := range s.c.Module.Ingresses {

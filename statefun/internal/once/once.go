@@ -29,6 +29,7 @@ type Place struct {
 // A Batch is at least one record of a Source.
 type Batch struct {
 	Source
+	Ingresses int64 // through which the function gets the topic, or 0 if the worker does not tell
 	Places    []Place
 	Rehearsed bool
 }

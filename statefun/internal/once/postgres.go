@@ -42,6 +42,9 @@ const (
 	lockNotAvailable      = "55P03"
 )
 
+// ErrLocked says that the wait for another transaction has ended before the program's function ran.
+var ErrLocked = errors.New("the partition is locked")
+
 func (b *Batch) toPostgres(ctx context.Context, conn *sql.Conn, write Writer) error {
 	tx, err := conn.BeginTx(ctx, nil)
 	if err != nil {
@@ -68,7 +71,7 @@ func (b *Batch) toPostgres(ctx context.Context, conn *sql.Conn, write Writer) er
 }
 
 // explain adds what to do to an error of Once's own statements. conn has no open transaction.
-func (s Source) explain(ctx context.Context, conn *sql.Conn, err error) error {
+func (b *Batch) explain(ctx context.Context, conn *sql.Conn, err error) error {
 	var coded interface{ SQLState() string } // as in pgx and lib/pq
 	if !errors.As(err, &coded) {
 		return err
@@ -81,19 +84,19 @@ func (s Source) explain(ctx context.Context, conn *sql.Conn, err error) error {
 		return fmt.Errorf("%w (%s. Let the owner of the schema run: %s; GRANT SELECT, INSERT, UPDATE, DELETE ON statefun_written TO %s)",
 			err, need, strings.Join(strings.Fields(createTable), " "), role)
 	case lockNotAvailable:
-		pids := s.holders(ctx, conn)
+		pids := b.holders(ctx, conn)
 		if len(pids) == 0 {
-			return fmt.Errorf("%w (Once has waited for another transaction that held the partition's lock, and cannot find it any more)", err)
+			return fmt.Errorf("%w by a transaction that Once cannot find any more (%w)", ErrLocked, err)
 		}
-		return fmt.Errorf("%w (the holder of the partition's lock has the pid %s. If that server is frozen or gone, run SELECT pg_terminate_backend(%s))",
-			err, strings.Join(pids, " or "), pids[0])
+		return fmt.Errorf("%w: the holder has the pid %s. If that server is frozen or gone, run SELECT pg_terminate_backend(%s) (%w)",
+			ErrLocked, strings.Join(pids, " or "), pids[0], err)
 	}
 	return err
 }
 
 // holders returns the pid that has the lock, or else those that may have it, the oldest first.
-func (s Source) holders(ctx context.Context, conn *sql.Conn) []string {
-	for _, lock := range s.locks() {
+func (b *Batch) holders(ctx context.Context, conn *sql.Conn) []string {
+	for _, lock := range b.locks() {
 		if pids := ask(ctx, conn, findHolder, lock.arguments()...); len(pids) > 0 {
 			return pids
 		}

@@ -15,6 +15,7 @@ const (
 	nearRanges = "statefun_written WHERE " + ofSource + " AND stop_offset >= $5 AND start_offset <= $6"
 	readRanges = "SELECT leader_epoch, start_offset, stop_offset FROM " + nearRanges
 	takeRanges = "DELETE FROM " + nearRanges + " RETURNING leader_epoch, start_offset, stop_offset"
+	findMark   = "SELECT topic FROM statefun_written WHERE " + ofSource + " AND stop_offset = $5"
 	// This takes one step in the index for each name. DISTINCT would read all ranges of the function.
 	topicNames = `WITH RECURSIVE names (name) AS (
     SELECT min(topic) FROM statefun_written WHERE function_name = $1
@@ -24,6 +25,11 @@ const (
 
 // unknownEpoch is that of a record which an older worker has stored, as a waiting message or a dead letter.
 const unknownEpoch = -1
+
+// keptApart is the stop of a row that marks a name as one of several through which the function has
+// got the topic at the same time. The gaps of one such name can cover records of another, also after
+// an ingress is removed, so no ranges of that partition are copied any more.
+const keptApart = -2
 
 // rangesAtOnce keeps a statement within the 999 parameters of old versions of SQLite. In the backlog of
 // a compacted topic, each record may have a range of its own.
@@ -75,6 +81,11 @@ func (b *Batch) claim(ctx context.Context, s session) (missing []int, err error)
 			return nil, err
 		}
 	}
+	if b.Ingresses > 1 {
+		if _, err := s.ExecContext(ctx, lockSource, b.arguments(-1, -1, keptApart)...); err != nil {
+			return nil, err
+		}
+	}
 	epochs, err := b.takeNear(ctx, s)
 	if err != nil {
 		return nil, err
@@ -114,28 +125,42 @@ func (b *Batch) takeNear(ctx context.Context, s session) (written, error) {
 	}
 	epochs := written{}
 	add := func(epoch, start, stop int64) { epochs[epoch] = epochs[epoch].with(start, stop) }
-	if err := eachRange(ctx, s, takeRanges, b.arguments(from, to), add); err != nil || b.TopicID == "" {
+	if err := eachRange(ctx, s, takeRanges, b.arguments(from, to), add); err != nil || !b.isKnownByID() {
 		return epochs, err
 	}
 	names, err := column(ctx, s, topicNames, b.Function)
 	if err != nil {
 		return nil, err
 	}
+	names = slices.DeleteFunc(names, func(name string) bool { return name == b.Topic || topicOf(name) != topicOf(b.Topic) })
+	var parts [][3]int64
 	addPart := func(epoch, start, stop int64) { // The whole range could overlap one that was not taken.
 		if first, end := max(start, from), min(stop, to); first < end {
-			add(epoch, first, end)
+			parts = append(parts, [3]int64{epoch, first, end})
 		}
 	}
 	for _, name := range names {
-		if name == b.Topic || topicOf(name) != topicOf(b.Topic) {
-			continue
-		}
 		if err := eachRange(ctx, s, readRanges, b.named(name).arguments(from, to), addPart); err != nil {
 			return nil, err
 		}
 	}
+	if len(parts) == 0 {
+		return epochs, nil
+	}
+	for _, name := range append(names, b.Topic) { // Marks are read last, because they are committed with the ranges.
+		if marks, err := column(ctx, s, findMark, b.named(name).arguments(keptApart)...); err != nil || len(marks) > 0 {
+			return epochs, err
+		}
+	}
+	for _, part := range parts {
+		add(part[0], part[1], part[2])
+	}
 	return epochs, nil
 }
+
+// isKnownByID reports whether ranges under the topic's other names can count. With several ingresses,
+// each may skip the records of the others.
+func (b *Batch) isKnownByID() bool { return b.TopicID != "" && b.Ingresses == 1 }
 
 func eachRange(ctx context.Context, s session, query string, arguments []any, use func(epoch, start, stop int64)) error {
 	rows, err := s.QueryContext(ctx, query, arguments...)
@@ -157,13 +182,13 @@ func eachRange(ctx context.Context, s session, query string, arguments []any, us
 // topic of another cluster. No topic has a colon.
 func topicOf(name string) string { return name[strings.LastIndexByte(name, ':')+1:] }
 
-// locks returns the sources whose rows a writer locks, in this order. All names of a topic with an
-// id share the lock of the plain name. Servers of 0.8 take only the lock of their own name.
-func (s Source) locks() []Source {
-	if plain := topicOf(s.Topic); s.TopicID != "" && plain != s.Topic {
-		return []Source{s.named(plain), s}
+// locks returns the sources whose rows a writer locks, in this order. Names that share their ranges
+// share the lock of the plain name. Servers of 0.8 take only the lock of their own name.
+func (b *Batch) locks() []Source {
+	if plain := topicOf(b.Topic); b.isKnownByID() && plain != b.Topic {
+		return []Source{b.named(plain), b.Source}
 	}
-	return []Source{s}
+	return []Source{b.Source}
 }
 
 func (s Source) named(topic string) Source {

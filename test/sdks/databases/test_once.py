@@ -23,7 +23,8 @@ import statefun_kafka as sf
 from django.conf import settings
 from sqlalchemy import orm
 from statefun_kafka._app.log import advice_in
-from statefun_kafka._app.records import Batch, Origin
+from statefun_kafka._app.records import INGRESSES, Batch, Origin
+from statefun_kafka._wire.protobuf import header
 from statefun_kafka.testing import TestKit
 
 FOLDER = tempfile.TemporaryDirectory()
@@ -96,9 +97,15 @@ def database(request):
     return request.param.reset()
 
 
-def store(user, block=User.insert, offsets=ALL, *, function="shop/store", is_rehearsal=False, **other):
+def counted(ingresses):
+    """0 stands for a worker of 0.8."""
+    return header(INGRESSES, b"%d" % ingresses) if ingresses else b""
+
+
+def store(user, block=User.insert, offsets=ALL, *, function="shop/store", is_rehearsal=False, ingresses=1, gap=0, **other):
     origin = Origin("numbers", "a", 0, 0)._replace(**other)
-    with sf.once(user.db, Batch(function, [sf.Record(None, n, offset=n, _origin=origin) for n in offsets], is_rehearsal)) as new:
+    records = [sf.Record(None, n, offset=n, _gap=gap, _origin=origin, _metadata=counted(ingresses)) for n in offsets]
+    with sf.once(user.db, Batch(function, records, is_rehearsal)) as new:
         block(user, [each.value for each in new])
 
 
@@ -192,6 +199,16 @@ def test_a_topic_with_an_id_is_the_same_under_each_of_its_names(database):
     assert database.numbers() == list(range(7))
 
 
+def test_no_gap_of_one_ingress_hides_a_record_of_another(database):
+    even, odd = "numbers", "shop/b:numbers"
+    calls = [(0, even, 2), (0, odd, 1), (0, odd, 5), (2, even, 4), (2, even, 8), (2, odd, 7), (2, odd, 11)]
+    calls += [(1, even, 10)] * 2  # The second ingress was ahead when it was removed.
+    with database.connect() as user:
+        for ingresses, source, offset in calls:
+            store(user, offsets=[offset], gap=1, ingresses=ingresses, source=source)
+    assert database.numbers() == [1, 2, 4, 5, 7, 8, 10, 11]
+
+
 @pytest.mark.parametrize("sdk", os.environ["RELEASED_SDKS"].split(os.pathsep))
 @pytest.mark.parametrize("is_postgres", [False, True])
 def test_servers_of_a_release_take_turns_with_new_ones(sdk, is_postgres):
@@ -270,7 +287,8 @@ def test_the_wait_for_a_frozen_server_ends_and_names_it(library, written, timeou
     def freeze(name):
         db = frozen.enter_context(closing(database.open()))
         frozen.enter_context(suppress(ERRORS))
-        frozen.enter_context(sf.once(db, Batch("shop/store", [sf.Record(None, 0, _origin=Origin(name, "a", 0, 0))], True)))
+        record = sf.Record(None, 0, _origin=Origin(name, "a", 0, 0), _metadata=counted(1))
+        frozen.enter_context(sf.once(db, Batch("shop/store", [record], True)))
         return db.info.backend_pid
 
     with database.connect() as user, ExitStack() as frozen, closing(database.open(autocommit=True)) as operator:
@@ -281,9 +299,9 @@ def test_the_wait_for_a_frozen_server_ends_and_names_it(library, written, timeou
         if written == "numbers":
             freeze("older")
         pid = freeze("shop/a:numbers")
-        with pytest.raises(psycopg.errors.LockNotAvailable) as caught:
+        with pytest.raises(sf.Busy) as caught:
             store(user, source="shop/b:numbers")
-        assert f"has the pid {pid}. If that server is frozen or gone, run SELECT pg_terminate_backend({pid})" in advice_in(caught.value)
+        assert f"has the pid {pid}. If that server is frozen or gone, run SELECT pg_terminate_backend({pid})" in str(caught.value)
         operator.execute(f"SELECT pg_terminate_backend({pid}, 60000)")
         store(user, source="shop/b:numbers")
     assert database.numbers() == ALL

@@ -15,8 +15,10 @@ from itertools import groupby
 from operator import attrgetter
 from typing import Any
 
+from .._wire.protobuf import read_headers
 from .log import advise, is_new_failure, log
-from .records import Batch, Origin, Record, V, current_batch
+from .messages import Busy
+from .records import INGRESSES, Batch, Origin, Record, V, current_batch
 
 # Users' databases have this table, and the Go SDK shares it, so its columns can never change.
 _KEY = "function_name, topic, topic_id, topic_partition, stop_offset, leader_epoch"
@@ -35,6 +37,10 @@ _NAMES = """WITH RECURSIVE names (name) AS (
     SELECT min(topic) FROM statefun_written WHERE function_name = ?
     UNION ALL SELECT (SELECT min(topic) FROM statefun_written WHERE function_name = ? AND topic > name) FROM names WHERE name IS NOT NULL)
     SELECT name FROM names WHERE name IS NOT NULL"""
+# A row with this stop marks a name as one of several through which the function has got the topic at the same time. The gaps of one
+# such name can cover records of another, also after an ingress is removed, so no ranges of that partition are copied any more.
+_KEPT_APART = -2
+_MARK = f"SELECT 1 FROM statefun_written WHERE {_PARTITION} AND stop_offset = {_KEPT_APART}"
 _UNKNOWN_EPOCH = -1  # of a record that an older worker has stored, as a waiting message or a dead letter
 
 # IF NOT EXISTS alone races, and needs the right to create even if the table exists.
@@ -97,7 +103,7 @@ def once(db: Any, records: list[Record[V]]) -> Iterator[list[Record[V]]]:
     If the block raises, commits or rolls back, nothing is written, and the with statement raises. The call then fails even if the function
     catches the error, unless a later once succeeds. A rehearsal is rolled back.
 
-    In a repeated call, new can be empty. On PostgreSQL, once fails if another transaction keeps the partition's lock for three seconds.
+    In a repeated call, new can be empty. On PostgreSQL, once raises Busy after it has waited three seconds for the partition's lock.
     """
     batch = records if isinstance(records, Batch) else current_batch.get()
     if batch is None:
@@ -109,8 +115,9 @@ def once(db: Any, records: list[Record[V]]) -> Iterator[list[Record[V]]]:
             raise TypeError("once blocks: declare the function with def, and not with async def")
         batch.failure, batch.is_writing = None, True
         try:
-            with _transaction(db, _locks_of(batch), batch.is_rehearsal) as run:
-                yield _claim(run, batch)
+            ingresses = _ingresses_of(batch)
+            with _transaction(db, _locks_of(batch, ingresses), batch.is_rehearsal) as run:
+                yield _claim(run, batch, ingresses)
             batch.is_written = True
         finally:
             batch.is_writing = False
@@ -244,8 +251,10 @@ def _postgres(driver: Any, locks: list[_Partition]) -> Iterator[_Run]:
             advise(error, _advice_on_rights(ask("SELECT quote_ident(current_user)")))
             raise
         except errors.LockNotAvailable as error:
-            advise(error, _advice_on_lock([pid for each in locks for pid in ask(_HOLDER, *each)][:1] or ask(_WRITERS)))
-            raise
+            advice = _advice_on_lock([pid for each in locks for pid in ask(_HOLDER, *each)][:1] or ask(_WRITERS))
+            if locks and is_new_failure(f"locks of {locks[0][0]}", advice):
+                log.warning("a batch of %s waits (repeats are hidden for up to a minute): %s", locks[0][0], advice)
+            raise Busy(advice) from error  # The holder may only be slow, so this must use up no attempt.
 
     set_up = "SET TRANSACTION READ WRITE", _GUARD, _DURABLE, *_LIMIT_WAIT, _CREATE
     run_own([*((each, ()) for each in set_up), *_lock(locks), (_RESTORE_WAIT, ())])
@@ -310,12 +319,24 @@ def _topic_of(name: str) -> str:
     return name.rpartition(":")[2]
 
 
-def _locks_of(batch: Batch) -> list[_Partition]:
-    """All names of a topic with an id share the lock of the plain name. Servers of 0.8 take only the lock of their own name."""
+def _ingresses_of(batch: Batch) -> int:
+    """Through how many ingresses the function gets the topic. One record of a call tells it, but none of a worker of 0.8."""
+    name = INGRESSES.encode()
+    counts = (dict(read_headers(each._metadata)).get(INGRESSES) for each in batch if name in each._metadata)
+    return int(next(filter(None, counts), 0))
+
+
+def _is_known_by_id(origin: Origin, ingresses: int) -> bool:
+    """Whether ranges under the topic's other names can count. With several ingresses, each may skip the records of the others."""
+    return bool(origin.topic_id) and ingresses == 1
+
+
+def _locks_of(batch: Batch, ingresses: int) -> list[_Partition]:
+    """Names that share their ranges share the lock of the plain name. Servers of 0.8 take only the lock of their own name."""
     locks = (
         (batch.function, name, origin.topic_id, origin.partition)
         for origin, _ in groupby(batch, attrgetter("_origin"))
-        for name in (_topic_of(origin.source) if origin.topic_id else origin.source, origin.source)
+        for name in (_topic_of(origin.source) if _is_known_by_id(origin, ingresses) else origin.source, origin.source)
     )
     return list(dict.fromkeys(locks))
 
@@ -325,28 +346,29 @@ def _lock(locks: list[_Partition]) -> list[_Statement]:
     return [(_LOCK, (*each, -1, -1, -1)) for each in locks]
 
 
-def _claim(run: _Run, batch: Batch) -> list[Record[Any]]:
+def _claim(run: _Run, batch: Batch, ingresses: int) -> list[Record[Any]]:
     """Stores the ranges of the records, and gives those that were missing."""
-    new = [each for origin, part in groupby(batch, attrgetter("_origin")) for each in _claim_of(run, batch.function, origin, list(part))]
+    parts = groupby(batch, attrgetter("_origin"))
+    new = [each for origin, part in parts for each in _claim_of(run, batch.function, origin, list(part), ingresses)]
     if len(new) < len(batch) and is_new_failure(f"once in {batch.function}", place := f"{batch[0].topic}/{batch[0].partition}"):
         text = "once leaves out %d of %d records of %s, which %s has written before (repeats are hidden for up to a minute)"
         log.warning(text, len(batch) - len(new), len(batch), place, batch.function)
     return new
 
 
-def _claim_of(run: _Run, function: str, origin: Origin, records: list[Record[Any]]) -> list[Record[Any]]:
+def _claim_of(run: _Run, function: str, origin: Origin, records: list[Record[Any]], ingresses: int) -> list[Record[Any]]:
     partition = function, origin.source, origin.topic_id, origin.partition
     near = min([each.offset - each._gap for each in records]), max([each.offset for each in records]) + 1
-    names, ranges = run([(_NAMES, (function, function)), (_TAKE, (*partition, *near))])
+    marks: list[_Statement] = [(_LOCK, (*partition, -1, -1, _KEPT_APART))] if ingresses > 1 else []
+    names, ranges, *_ = run([(_NAMES, (function, function)), (_TAKE, (*partition, *near)), *marks])
     written: dict[int, list[int]] = {origin.epoch: []}
     for epoch, start, stop in sorted(ranges):
         written.setdefault(epoch, []).extend((start, stop))
     # Ranges under the topic's other names are copied and stay, because servers of 0.8 read only those under their own name.
-    for (name,) in names:
-        if origin.topic_id and name != origin.source and _topic_of(name) == _topic_of(origin.source):
-            for epoch, start, stop in run([(_READ, (function, name, origin.topic_id, origin.partition, *near))])[0]:
-                if (start := max(start, near[0])) < (stop := min(stop, near[1])):  # More could overlap a range that was not taken.
-                    _merge(written.setdefault(epoch, []), start, stop)
+    if _is_known_by_id(origin, ingresses):
+        for epoch, start, stop in _under_other_names(run, partition, [name for (name,) in names], near):
+            if (start := max(start, near[0])) < (stop := min(stop, near[1])):  # More could overlap a range that was not taken.
+                _merge(written.setdefault(epoch, []), start, stop)
     # An unknown epoch matches every other, because a reset of the offsets gives the same record with its true one.
     for epoch, others in written.items():
         if epoch != origin.epoch and _UNKNOWN_EPOCH in (epoch, origin.epoch):
@@ -355,6 +377,16 @@ def _claim_of(run: _Run, function: str, origin: Origin, records: list[Record[Any
     new = [each for each in records if _add(own, each)]
     run([(_INSERT, (*partition, epoch, *bounds[at : at + 2])) for epoch, bounds in written.items() for at in range(0, len(bounds), 2)])
     return new
+
+
+def _under_other_names(run: _Run, partition: _Partition, names: list[str], near: tuple[int, int]) -> list[Any]:
+    function, own, topic_id, number = partition
+    others = [(function, name, topic_id, number) for name in names if name != own and _topic_of(name) == _topic_of(own)]
+    if not others:
+        return []
+    # Marks are read last, because they are committed with the ranges.
+    found = run([*((_READ, (*each, *near)) for each in others), *((_MARK, each) for each in (*others, partition))])
+    return [] if any(found[len(others) :]) else [each for ranges in found[: len(others)] for each in ranges]
 
 
 def _has(bounds: list[int], offset: int) -> bool:

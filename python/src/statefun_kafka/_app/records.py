@@ -18,6 +18,7 @@ SOURCE = RESERVED + "source"
 TOPIC_ID = RESERVED + "topic-id"
 LEADER_EPOCH = RESERVED + "leader-epoch"
 GAP = RESERVED + "gap"
+INGRESSES = RESERVED + "ingresses"
 
 
 class Origin(NamedTuple):
