@@ -81,6 +81,11 @@ func TestSlowTheUpsertOnPostgresKeepsTheHighestRevisionOfEachPart(t *testing.T) 
 	r.runSQL(regexp.MustCompile("`(UPDATE tips .*?)`").FindStringSubmatch(p.prose)[1])
 	r.enter("statefun-kafka send --topic tips" + result("late", 0, 50))
 	r.awaitRows("SELECT cents FROM totals", "^453\n$")
+
+	r.enter("statefun-kafka send --topic tips" + result("taxi/driver/fares/3/499", 0, 1) + result("taxi/driver/fares/3/1000", 0, 2))
+	r.awaitRows("SELECT cents FROM totals", "^456\n$")
+	r.runSQL(regexp.MustCompile("`(DELETE FROM tips .*?)`").FindStringSubmatch(p.prose)[1])
+	r.awaitRows("SELECT cents FROM totals", "^454\n$")
 }
 
 // test/sdks/databases has the mirror's tests with repeats, restores and several partitions.
