@@ -136,6 +136,19 @@ func TestByTimeAServerWithoutConnectionsIsAwaitedBeyondTimersWait(t *testing.T) 
 	})
 }
 
+func TestByTimeAServerMayFailRequestsAsItStopsAndAsItStarts(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		s := newTill(t, byTime, 1)
+		ids := s.payInOutage(2, 503)
+		time.Sleep(time.Second)
+		s.server.outage.Store(noProxy)
+		time.Sleep(2 * durations.DefaultTimersWait)
+		s.server.outage.Store(503)
+		time.Sleep(10 * time.Second)
+		s.expectPaid(ids)
+	})
+}
+
 func TestADeadlineWaitsWhileServersComeBackOneByOne(t *testing.T) {
 	inBothOrders(t, "", func(t *testing.T, order string) {
 		s := newTill(t, order, 1)

@@ -44,6 +44,7 @@ const mostPassed = 3
 type doubt struct {
 	first, last int64 // in milliseconds
 	passed      int   // those before which another call was answered, since the attempt before
+	begunAnew   bool  // first has been moved behind a time without a server
 }
 
 // add takes in an attempt. Before is empty for the first one.
@@ -52,8 +53,13 @@ func (d *doubt) add(before, attempt *Attempt) {
 		return
 	}
 	d.last = attempt.At.UnixMilli()
-	if d.first == 0 {
+	switch {
+	case d.first == 0:
 		d.first = d.last
+	case before.server == serverNotFound && !d.begunAnew:
+		// A server may fail a request both as it stops and as it starts, however long it is away in
+		// between. That is excused only once, because a message that crashes its server repeats it.
+		d.first, d.begunAnew = d.last, true
 	}
 	if !before.At.IsZero() && attempt.otherAnswered > before.At.UnixMilli() {
 		d.passed++
