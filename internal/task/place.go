@@ -24,7 +24,8 @@ const (
 	longChainMillis = 60_000
 )
 
-// chain counts the messages that an address has sent to itself since it has processed any other.
+// chain counts the messages that an address has sent to itself since it has processed any other,
+// or was live.
 type chain struct {
 	messages int
 	since    int64
@@ -64,7 +65,7 @@ func (o *TimeOrder) join(q *Queue, m *message, sentAt int64) (displaced bool) {
 	switch {
 	case from == nil || *from != q.Address() || sentAt == 0 || q.timing.byClock:
 		o.noteArrival(q, m, sentAt)
-	case o.extendChain(q, m.arrived):
+	case o.extendChain(q, sentAt, m.arrived):
 		m.time = min(m.time, max(sentAt, eventtime.Unknown)) // the floor says nothing of what an address has yet to send to itself
 	default: // The floor is not enough, because in a cycle the chain itself holds the floor.
 		m.time = max(m.time, min(o.lanes[q.lane].released, m.arrived))
@@ -74,7 +75,11 @@ func (o *TimeOrder) join(q *Queue, m *message, sentAt int64) (displaced bool) {
 }
 
 // extendChain reports whether the message that an address has just sent to itself keeps its time.
-func (o *TimeOrder) extendChain(q *Queue, nowMillis int64) bool {
+func (o *TimeOrder) extendChain(q *Queue, sentAt, nowMillis int64) bool {
+	if nowMillis-sentAt <= eventtime.Precision { // A live loop holds nothing, and may have to catch up later.
+		delete(o.chains, q)
+		return true
+	}
 	c := o.chains[q]
 	if isNew := q.unfinished() == 0 && !q.hasTimers; c.messages == 0 && isNew && o.emptied.of == q.Address() {
 		c = o.emptied.chain

@@ -220,6 +220,24 @@ func TestAChainIsCountedAcrossItsEmptyQueueUntilAnotherMessageComes(t *testing.T
 	}
 }
 
+func TestALoopThatWasLiveKeepsItsPlaceAfterAnOutage(t *testing.T) {
+	w := newOrderedWorld(t, 0)
+	goOn := func(outage time.Duration) {
+		again := w.envelope("f/a", 0, "again")
+		again.Time, w.now = w.now.UnixMilli(), w.now.Add(outage)
+		w.task.Ordering.Settle(0, w.now.UnixMilli())
+		w.task.Deliver(again, w.now.UnixMilli())
+		w.drain()
+		w.now = w.now.Add(time.Second)
+	}
+	for range longChain + 1 {
+		goOn(0)
+	}
+	if goOn(10 * time.Second); w.late > 0 {
+		t.Errorf("%d messages are late", w.late)
+	}
+}
+
 func TestAFailingAddressHoldsTheWatermarkOfABacklogForAWhile(t *testing.T) {
 	w := newOrderedWorld(t, 0)
 	holdsAfter := func(d time.Duration) bool {
