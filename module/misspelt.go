@@ -104,14 +104,21 @@ func checkSpelling(r *reader) {
 	}
 }
 
-// isSlipOf reports whether a name is another one with a slip of the pen. Names that are numbered, such
-// as step1 and step2, or have a prefix, such as lock and unlock, differ on purpose.
+// isSlipOf reports whether a name is another one with one slip of the pen. With two, many right names
+// would be alike, such as import and export. Names of a series differ on purpose.
 func isSlipOf(fn, other TypeName) bool {
-	const mostSlips = 2
 	a, b := strings.ToLower(fn.Name), strings.ToLower(other.Name)
-	isNumbered := a != b && strings.TrimFunc(a, isCounter) == strings.TrimFunc(b, isCounter)
-	hasPrefix := len(a) > len(b)+1 && strings.HasSuffix(a, b) || len(b) > len(a)+1 && strings.HasSuffix(b, a)
-	return fn.Namespace == other.Namespace && !isNumbered && !hasPrefix && Nearest(a, []string{b}) != "" && editDistance(a, b) <= mostSlips
+	isSeries := a != b && seriesOf(a) == seriesOf(b)
+	return fn.Namespace == other.Namespace && !isSeries && Nearest(a, []string{b}) != "" && editDistance(a, b) <= 1
+}
+
+// seriesOf returns a name without its number or short last word, as in step1, shard-a and sum-5m.
+func seriesOf(name string) string {
+	const longestLabel = 3
+	if i := strings.LastIndexAny(name, "-_."); i > 0 && len(name[i+1:]) <= longestLabel {
+		name = name[:i]
+	}
+	return strings.TrimFunc(name, isCounter)
 }
 
 func isCounter(c rune) bool { return unicode.IsDigit(c) || c == '-' || c == '_' }
