@@ -47,7 +47,7 @@ func (r *reader) program(p Parts, docs programDocuments) {
 		r.report(Position{}, "the application is empty", "declare a function and an ingress, or name a module.yaml")
 	}
 	if docs.application.isOverridden() {
-		r.readComponent(docs.application)
+		overriddenApplication(docs.application)
 	} else if p.Application != nil {
 		r.programApplication(*p.Application)
 	}

@@ -221,10 +221,28 @@ func overriddenIngress(c *component, declared Ingress) {
 			case in.Routed && t.ValueType != declared.Topics[i].ValueType:
 				r.report(t.Position, fmt.Sprintf("topic %s: valueType has no effect, because the route of the program makes the messages", t.Topic),
 					"remove the key from the override")
+			case declared.Topics[i].Own && !readsAsAppended(in, t, declared.Topics[i].Format):
+				r.report(t.Position, fmt.Sprintf("ingress %s is filled by the program, so it is read from the start, and as the program wrote it", in.ID),
+					"remove startupPosition, keyFormat and valueFormat from the override")
 			default:
 				t.Topic, t.Own = declared.Topics[i].Topic, declared.Topics[i].Own
 				r.programTopic(in, t)
 			}
 		}
 	})
+}
+
+// readsAsAppended reports whether a topic that the program fills yields all records, with their keys and values unchanged.
+func readsAsAppended(in *Ingress, t *IngressTopic, declared Format) bool {
+	return t.Format == declared && in.Startup.Kind == StartEarliest && cmp.Or(t.Startup.Kind, StartEarliest) == StartEarliest
+}
+
+// overriddenApplication is programApplication for an application that an override changes.
+func overriddenApplication(c *component) {
+	r := c.spec.r
+	r.readComponent(c)
+	if a := &r.module.Application; a.ID != "" && r.opt.ApplicationID != "" && a.ID != r.opt.ApplicationID {
+		r.warn(a.Position, fmt.Sprintf("the override's id %s has no effect: the program names the application %s", a.ID, r.opt.ApplicationID),
+			"remove the key from the override")
+	}
 }

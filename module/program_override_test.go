@@ -1,6 +1,8 @@
 package module
 
 import (
+	"os"
+	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
@@ -94,7 +96,11 @@ func TestAnOverrideThatCannotApplyToAProgramIsRefused(t *testing.T) {
 	orders := func(topic string) string {
 		return docOf(kindIngress, "override", "id: shop/orders, topics: [{"+topic+"}]")
 	}
+	clicks := func(keys string) string { return docOf(kindIngress, "override", "id: shop/clicks, "+keys) }
 	for text, want := range map[string]string{
+		clicks("keyFormat: long"):                 "is filled by the program",
+		clicks("startupPosition: {type: latest}"): "is filled by the program",
+		clicks("topics: [{topic: fraud-ingress-clicks, startupPosition: {type: latest}}]"):   "is filled by the program",
 		docOf(kindIngress, "override", "id: shop/ordres"):                                    `did you mean "shop/orders"?`,
 		docOf(kindIngress, "override", "tombstones: skip"):                                   "say with the key id which one is meant",
 		docOf(kindEndpointV2, "override", `functions: shop/*, urlPathTemplate: "http://a/"`): "module.yaml:3: override.urlPathTemplate: the functions are called in this program",
@@ -106,6 +112,22 @@ func TestAnOverrideThatCannotApplyToAProgramIsRefused(t *testing.T) {
 	} {
 		if _, err := inFolder(t, text, richParts()); !strings.Contains(problemLines(t, err), want) {
 			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestAnOverrideOfTheIDThatTheProgramGivesGetsAWarning(t *testing.T) {
+	for id, want := range map[string]string{"fraud": "", "other": "the override's id other has no effect"} {
+		file := filepath.Join(t.TempDir(), "module.yaml")
+		if err := os.WriteFile(file, []byte(docOf(kindApplication, "override", "id: "+id)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		m, err := Assemble([]string{file}, goodParts(), Options{ApplicationID: "fraud", Brokers: []string{"kafka:9092"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := lines(m.Warnings); len(m.Warnings) != min(len(want), 1) || !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }
