@@ -66,6 +66,11 @@ func (d *Decoder) Advise(give func(about, advice string)) {
 
 // look looks at a record that has become a message.
 func (a *advice) look(r *kgo.Record, valueType string) {
+	a.lookAtKey(r)
+	a.lookAtValue(r, valueType)
+}
+
+func (a *advice) lookAtKey(r *kgo.Record) {
 	if a.key.Load() {
 		if schema := keySchema(r.Key); schema != 0 {
 			if a.key.Swap(false) {
@@ -78,6 +83,9 @@ func (a *advice) look(r *kgo.Record, valueType string) {
 				r.Partition, r.Offset, len(r.Key), format))
 		}
 	}
+}
+
+func (a *advice) lookAtValue(r *kgo.Record, valueType string) {
 	if !a.value.Load() {
 		return
 	}

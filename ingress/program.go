@@ -53,13 +53,12 @@ func (d *Decoder) called(dst []protocol.Envelope, r *kgo.Record, value []byte) (
 	if err != nil {
 		return dst, err
 	}
-	if !d.topic.Own && given.Value != nil { // The program knows the format of what it has appended.
-		d.advice.look(r, d.valueType.name)
-		d.advice.lookAtConnect(d.topic, r, given.Value)
-	}
 	before, one := len(dst), passages.Get().(*passage)
 	one.decoder, one.record, one.dst, one.carried = d, r, dst, carried
 	err = d.call(given, one.to)
+	if !d.topic.Own && given.Value != nil { // The program knows the format of what it has appended.
+		d.adviseRoute(r, given.Value, err == nil)
+	}
 	dst, err = one.dst, cmp.Or(err, one.wrong)
 	*one = passage{to: one.to}
 	passages.Put(one)
@@ -68,6 +67,16 @@ func (d *Decoder) called(dst []protocol.Envelope, r *kgo.Record, value []byte) (
 		return dst[:before], err
 	}
 	return dst, nil
+}
+
+// adviseRoute looks at a record that the route has been given. If the route has taken a value with the prefix
+// of a schema registry, the program's own codec can read it. A simple type takes wrong bytes too.
+func (d *Decoder) adviseRoute(r *kgo.Record, value []byte, isTaken bool) {
+	d.advice.lookAtKey(r)
+	if !isTaken || d.advice.simple {
+		d.advice.lookAtValue(r, d.valueType.name)
+	}
+	d.advice.lookAtConnect(d.topic, r, value)
 }
 
 // formatted returns a copy of a record with the key and the value that its formats make of them.

@@ -119,3 +119,15 @@ func TestARecordThatAProgramsRouteCannotTakeIsInvalidAsAWhole(t *testing.T) {
 		})
 	}
 }
+
+func TestARouteGetsAdviceOnARegistrysPrefixOnlyIfItCannotReadTheValue(t *testing.T) {
+	for _, refusal := range []error{nil, errors.New("it is no JSON")} {
+		d := routedBy(0, false, func(*kgo.Record, func(protocol.Address, []byte)) error { return refusal })
+		var given string
+		d.Advise(func(_, advice string) { given += advice })
+		_, err := d.Decode(record([]byte("ada"), []byte("\x00\x00\x00\x00\x07{}")))
+		if !errors.Is(err, refusal) || strings.Contains(given, "valueFormat: registry") != (refusal != nil) {
+			t.Errorf("the route returned %v: got %v and the advice %q", refusal, err, given)
+		}
+	}
+}
