@@ -67,7 +67,8 @@ func (d *draft) properties(a *App) (reads, writes []module.Property) {
 	for _, key := range slices.Sorted(maps.Keys(given)) {
 		p := module.Property{Key: key, Value: given[key], Position: a.at}
 		ingress, egress := kafka.For(key)
-		d.warnOfProperty(a, p, ingress && len(d.sources) > 0 || egress && len(d.parts.Egresses) > 0)
+		batchesAppends := key == "linger.ms" && slices.ContainsFunc(d.sources, func(s *source) bool { return s.own })
+		d.warnOfProperty(a, p, ingress && len(d.sources) > 0 || egress && len(d.parts.Egresses) > 0 || batchesAppends)
 		if ingress {
 			reads = append(reads, p)
 		}

@@ -46,6 +46,10 @@ func TestLikelyMistakesOfDeclarationsGetOneWarning(t *testing.T) {
 		{properties("group.id", "other"), "group.id in Options.Properties has no effect"},
 		{properties("bootstrap.servers", "other:9092"), "bootstrap.servers in Options.Properties has no effect"},
 		{properties("compression.type", "zstd"), "declares no ingress or egress that it applies to"},
+		{func(a *App) {
+			properties("linger.ms", "5")(a)
+			a.Ingress(Go("a/x", raw, keyed))
+		}, ""},
 		{properties("security.protocol", "SSL"), ""},
 		{func(a *App) { a.options.AdminTokens = "tokens" }, "Options.AdminAddr is empty"},
 	} {
