@@ -41,6 +41,7 @@ func (h *Harness) process(target protocol.Address, batch []message) {
 	case isInvalid && len(batch) > 1:
 		h.process(target, batch[:len(batch)/2])
 		h.process(target, batch[len(batch)/2:])
+	case isInvalid && batch[0].isTakenBy(h.watcher, invalid):
 	case isInvalid && h.keepInvalid && batch[0].isRecord():
 		h.deadLetters = append(h.deadLetters, DeadLetter{To: fromWire(target), Message: messageOf(batch[0].argument), Err: invalid})
 	case h.failure == nil:
