@@ -1,0 +1,76 @@
+package sf
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
+)
+
+// A jsonUse says how much a value must keep on its way through JSON.
+type jsonUse int
+
+const (
+	ofOutside jsonUse = iota // Another program reads or writes the value.
+	ofMessage                // The application reads what it has written.
+	ofState                  // It does so for a long time, and from its own state.
+)
+
+// checkJSON refuses what JSON would lose of a type: now, or after a field is renamed. Package
+// statefun knows the rules of JSON, and only warns, because its programs are older than that check.
+func (f *function) checkJSON(t reflect.Type, use jsonUse) {
+	for _, problem := range sdkhooks.JSONProblems(reflect.PointerTo(t), use != ofOutside) {
+		f.refuse("%s", problem)
+	}
+	eachPart(t, map[reflect.Type]bool{}, func(part reflect.Type) {
+		_, isReply := reflect.New(part).Interface().(anyReply)
+		switch {
+		case isReply && use != ofState:
+			f.refuse("%s cannot be sent in a %s, because the module would lack the way back: keep it in a state", part, t)
+		case part.Kind() == reflect.Interface && part.NumMethod() == 0 && use != ofOutside:
+			f.refuse("%s has a value of the type any, which does not come back from JSON as it was: use a concrete type or json.RawMessage", t)
+		case part.Kind() == reflect.Struct && !sdkhooks.HasOwnEncoding(part) && part.PkgPath() != "database/sql": // Its Null types have no tags.
+			f.checkKeys(part, use)
+		}
+	})
+}
+
+func (f *function) checkKeys(t reflect.Type, use jsonUse) {
+	for field := range t.Fields() {
+		options := strings.Split(field.Tag.Get("json"), ",")
+		switch kind := field.Type.Kind(); {
+		case !field.IsExported() || field.Anonymous && withoutPointer(field.Type).Kind() == reflect.Struct:
+		case options[0] == "":
+			f.refuse("%s.%s would lose its stored values if it were renamed: tag it `json:%q`", t, field.Name, strings.ToLower(field.Name))
+		case use == ofState && (kind == reflect.Slice || kind == reflect.Map) && slices.Contains(options[1:], "omitempty"):
+			f.refuse("with omitempty, an empty %s.%s would come back as nil: write omitzero", t, field.Name)
+		}
+	}
+}
+
+// eachPart visits a type, and the types within it that JSON writes.
+func eachPart(t reflect.Type, seen map[reflect.Type]bool, visit func(reflect.Type)) {
+	if seen[t] {
+		return
+	}
+	seen[t] = true
+	visit(t)
+	if sdkhooks.HasOwnEncoding(t) {
+		return
+	}
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
+		eachPart(t.Elem(), seen, visit)
+	case reflect.Struct:
+		for field := range t.Fields() {
+			if isInJSON(field) {
+				eachPart(field.Type, seen, visit)
+			}
+		}
+	}
+}
+
+func isInJSON(field reflect.StructField) bool {
+	return field.Tag.Get("json") != "-" && (field.IsExported() || field.Anonymous)
+}

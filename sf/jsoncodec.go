@@ -1,0 +1,104 @@
+package sf
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"reflect"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
+)
+
+var timeType = reflect.TypeFor[time.Time]()
+
+// jsonCodec writes JSON, and names the part of a value that JSON would change or cannot carry.
+func jsonCodec(t reflect.Type) codec {
+	hasTimes := false
+	eachPart(t, map[reflect.Type]bool{}, func(part reflect.Type) { hasTimes = hasTimes || part == timeType })
+	return codec{
+		isJSON: true,
+		decode: func(src []byte, into reflect.Value) error { return json.Unmarshal(src, into.Addr().Interface()) },
+		encode: func(v reflect.Value) ([]byte, error) {
+			if !v.CanAddr() { // MarshalJSON may have a pointer receiver.
+				copied := reflect.New(v.Type()).Elem()
+				copied.Set(v)
+				v = copied
+			}
+			text, err := json.Marshal(v.Addr().Interface())
+			// A walk is slow, so it needs a reason. Only times can change without a trace in the JSON.
+			if isBadNumber(err) || err == nil && (hasTimes || bytes.Contains(text, replacedByte)) {
+				if path, fault := findChange(v); fault != "" {
+					return nil, fmt.Errorf("%s %s", cmp.Or(strings.TrimPrefix(path, "."), "the value"), fault)
+				}
+			}
+			return text, err
+		},
+	}
+}
+
+// replacedByte is what encoding/json writes for a byte that is not UTF-8.
+var replacedByte = []byte(`\ufffd`)
+
+// isBadNumber is false for the error of a cycle, in which findChange would not end.
+func isBadNumber(err error) bool {
+	unsupported, is := errors.AsType[*json.UnsupportedValueError](err)
+	return is && unsupported.Value.CanFloat()
+}
+
+// findChange returns the path to the first part of a value that JSON does not keep, and why.
+func findChange(v reflect.Value) (path, fault string) {
+	switch {
+	case v.Type() == timeType && v.CanInterface():
+		if _, offset := v.Interface().(time.Time).Zone(); offset%60 != 0 {
+			return "", "has a zone whose offset has seconds, which JSON drops: convert the time with UTC()"
+		}
+	case !v.CanInterface() && v.Kind() != reflect.Struct, v.Type().PkgPath() != "" && sdkhooks.HasOwnEncoding(v.Type()):
+	case v.Kind() == reflect.String && !utf8.ValidString(v.String()):
+		return "", "is not UTF-8, so JSON would change it: use []byte, or cut texts between their runes"
+	case v.CanFloat() && (math.IsNaN(v.Float()) || math.IsInf(v.Float(), 0)):
+		return "", fmt.Sprintf("is %v, which JSON cannot carry", v.Float())
+	case (v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface) && !v.IsNil():
+		return findChange(v.Elem())
+	case v.Kind() == reflect.Struct:
+		return findChangeInFields(v)
+	case v.Kind() == reflect.Map:
+		return findChangeInEntries(v)
+	case (v.Kind() == reflect.Slice || v.Kind() == reflect.Array) && v.Type().Elem().Kind() != reflect.Uint8:
+		for i := range v.Len() {
+			if path, fault := findChange(v.Index(i)); fault != "" {
+				return fmt.Sprintf("[%d]%s", i, path), fault
+			}
+		}
+	}
+	return "", ""
+}
+
+func findChangeInFields(v reflect.Value) (path, fault string) {
+	for field, value := range v.Fields() {
+		if !isInJSON(field) {
+			continue
+		}
+		if path, fault := findChange(value); fault != "" {
+			return "." + field.Name + path, fault
+		}
+	}
+	return "", ""
+}
+
+func findChangeInEntries(v reflect.Value) (path, fault string) {
+	for key, value := range v.Seq2() {
+		if _, fault := findChange(key); fault != "" {
+			return fmt.Sprintf("[%.50q]", fmt.Sprint(key)), "has a key that " + fault
+		}
+		if path, fault := findChange(value); fault != "" {
+			return fmt.Sprintf("[%.50q]%s", fmt.Sprint(key), path), fault
+		}
+	}
+	return "", ""
+}

@@ -1,0 +1,100 @@
+package sf
+
+import (
+	"fmt"
+	"reflect"
+
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/statefun-kafka/statefun-kafka/sf/internal/plan"
+	"github.com/statefun-kafka/statefun-kafka/statefun"
+)
+
+// Out is a field that writes to the topic in its tag `topic:"NAME"`. The name may have placeholders,
+// such as ${STAGE} or ${STAGE:-dev}, which the process of the functions fills in.
+//
+// A string and bytes are written unchanged, a Protobuf message in binary, and all else as JSON. With
+// a schema registry, the worker writes each value by the schema of the topic.
+type Out[T any] struct{ output *bound[output[T]] }
+
+type output[T any] struct {
+	*plan.Output
+	egress statefun.TypeName
+	encode func(T) ([]byte, error)
+}
+
+func (out *Out[T]) bind(f *function, declared reflect.StructField) {
+	f.checkTags(declared, "topic")
+	t, name, topic := reflect.TypeFor[T](), f.nameOf(declared.Name), f.tag(declared, "topic")
+	if err := plan.CheckTopic(topic); err != nil && topic != "" {
+		f.refuse("the topic of %s: %v", name, err)
+	}
+	o := output[T]{Output: &plan.Output{Place: f.Place + ": " + name, Declared: topic, Type: t}, egress: f.builder.Egress()}
+	c, hasSchema := jsonCodec(t), f.builder.Registry != ""
+	switch {
+	case t == bytesType:
+		c = bytesCodec
+	case t.Kind() == reflect.String && !hasSchema:
+		c.encode = func(v reflect.Value) ([]byte, error) { return []byte(v.String()), nil }
+	case isProto(t) && hasSchema:
+		c.encode = protoAsJSON
+	case isProto(t):
+		c = protoCodec
+	case isProto(reflect.PointerTo(t)):
+		f.refuse("%s writes a Protobuf message: write *%s", name, t)
+	default:
+		f.checkJSON(t, ofOutside)
+	}
+	o.encode = func(value T) ([]byte, error) { return c.encode(reflect.ValueOf(&value).Elem()) }
+	if text, is := any(func(value string) ([]byte, error) { return []byte(value), nil }).(func(T) ([]byte, error)); is && !hasSchema {
+		o.encode = text // The most common output needs no reflection.
+	}
+	out.output, f.builder.Outputs = &bound[output[T]]{f, o}, append(f.builder.Outputs, o.Output)
+}
+
+// protoAsJSON names the message, because its schema may have several.
+func protoAsJSON(v reflect.Value) ([]byte, error) {
+	if v.IsNil() {
+		return nil, errNilPointer
+	}
+	message := v.Interface().(proto.Message)
+	text, err := protojson.Marshal(message)
+	if err != nil || text[0] != '{' { // A well-known type may be a plain value.
+		return text, err
+	}
+	head := fmt.Appendf(nil, `{"@type":%q`, proto.MessageName(message))
+	if len(text) > len("{}") {
+		head = append(head, ',')
+	}
+	return append(head, text[1:]...), nil
+}
+
+// Publish writes a record whose key is the id of the address. In a [Batch], it has no key.
+func (out Out[T]) Publish(ctx *Context, value T, headers ...Header) {
+	key := ctx.ID()
+	if ctx.turn.function.batchOf != nil {
+		key = ""
+	}
+	out.PublishAs(ctx, key, value, headers...)
+}
+
+// PublishAs writes a record with another key. With the empty key, it has none.
+func (out Out[T]) PublishAs(ctx *Context, key string, value T, headers ...Header) {
+	o := out.output.in(ctx)
+	encoded, err := o.encode(value)
+	if err != nil {
+		_ = ctx.fail(fmt.Errorf("publish to the topic %s: %w", o.Topic, err))
+		return
+	}
+	if encoded == nil {
+		encoded = []byte{}
+	}
+	ctx.sdk.Egress(o.egress, statefun.KafkaRecord{Topic: o.Topic, Key: key, Value: encoded, Headers: headers})
+}
+
+// Delete writes a tombstone, which deletes the key from a compacted topic.
+func (out Out[T]) Delete(ctx *Context, key string, headers ...Header) {
+	o := out.output.in(ctx)
+	ctx.sdk.Egress(o.egress, statefun.KafkaTombstone{Topic: o.Topic, Key: key, Headers: headers})
+}

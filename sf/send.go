@@ -1,0 +1,194 @@
+package sf
+
+import (
+	"cmp"
+	"reflect"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/statefun"
+)
+
+// To is a field that sends messages M to the function S. Messages from one address to another arrive
+// in the order in which they were sent.
+type To[S, M any] struct{ way *bound[way[M]] }
+
+type way[M any] struct {
+	receiver statefun.TypeName
+	message  statefun.Type[M]
+}
+
+// Remote stands for a function of another program, as in To[sf.Remote, Charge] with the tag
+// `function:"bank/card"`. A second module file gives that function its endpoint.
+type Remote struct{}
+
+// Send sends a message to the address with that id.
+func (t To[S, M]) Send(ctx *Context, id string, message M) {
+	w := t.way.in(ctx)
+	ctx.sdk.Send(w.receiver.At(id), w.message.Of(message))
+}
+
+func (t *To[S, M]) bind(f *function, declared reflect.StructField) {
+	t.way = &bound[way[M]]{f, connectOneWay[S, M](f, declared)}
+}
+
+func connectOneWay[S, M any](f *function, declared reflect.StructField, tags ...string) way[M] {
+	w, receiver := connect[S, M](f, declared, tags...)
+	if name := f.nameOf(declared.Name); receiver != nil {
+		receiver.refuseReply(accept[M](receiver, name), name)
+	}
+	return w
+}
+
+// connect also returns the receiver, if it is a function of this application.
+func connect[S, M any](f *function, declared reflect.StructField, tags ...string) (way[M], *function) {
+	w, name := way[M]{message: writeType[M](f.builder.Name)}, f.nameOf(declared.Name)
+	receiver := f.builder.byType[reflect.TypeFor[S]()]
+	switch {
+	case reflect.TypeFor[S]() == reflect.TypeFor[Remote]():
+		tags, w.receiver = append(tags, "function"), statefun.TypeName(declared.Tag.Get("function"))
+		f.checkMessage(reflect.TypeFor[M]())
+		if namespace, _, err := w.receiver.Split(); err != nil || namespace == f.builder.Name {
+			f.refuse("%s needs a tag with a function of another namespace, such as `function:\"bank/card\"`", name)
+		}
+	case receiver == nil:
+		f.refuse("%s sends to %s, which is no function of the application: add it with sf.Func, and name it without *", name, reflect.TypeFor[S]())
+	default:
+		w.receiver = receiver.Name
+		f.checkSent(reflect.TypeFor[M]())
+	}
+	f.checkTags(declared, tags...)
+	f.Sends = append(f.Sends, w.receiver)
+	return w, receiver
+}
+
+// Ask is a [To] whose receiver replies with R. The reply comes later, to the sender's handler that takes R.
+type Ask[S, M, R any] struct{ to To[S, M] }
+
+// Send sends a message to the address with that id.
+func (a Ask[S, M, R]) Send(ctx *Context, id string, message M) { a.to.Send(ctx, id, message) }
+
+func (a *Ask[S, M, R]) bind(f *function, declared reflect.StructField) {
+	name, reply := f.nameOf(declared.Name), reflect.TypeFor[R]()
+	w, receiver := connect[S, M](f, declared)
+	a.to.way, f.Asks = &bound[way[M]]{f, w}, append(f.Asks, w.receiver)
+	f.refuseReply(accept[R](f, "the reply to "+name), "the reply to "+name)
+	if receiver == nil {
+		return
+	}
+	f.checkSent(reply)
+	switch h := accept[M](receiver, name); {
+	case h == nil && receiver.windowOf != reflect.TypeFor[M](): // The missing handler has been reported.
+	case h == nil || h.reply != reply:
+		f.refuse("%s waits for %s, with which %s does not reply to %s: let its handler return (%[2]s, error), or use sf.To",
+			name, reply, receiver.Name, reflect.TypeFor[M]())
+	case h.takesReply: // Any later message can lead to the reply.
+		receiver.Sends = append(receiver.Sends, f.Name)
+	}
+}
+
+// A Timer is a field that sends a message M to its own address later. It needs a tag `timer:"NAME"`.
+// The message waits under that name, as durably as a state, so the name must not change.
+//
+// An address has one waiting message for each Timer. [Timer.For] gives it more.
+type Timer[M any] struct{ timer *bound[timer[M]] }
+
+type timer[M any] struct {
+	way[M]
+	field string
+	// token is unique among the functions, which share the tokens of an id.
+	token  string
+	warned *sync.Once
+}
+
+func newTimer[M any](f *function, declared reflect.StructField, w way[M]) *bound[timer[M]] {
+	field, name := f.nameOf(declared.Name), f.tag(declared, "timer")
+	switch other, isTaken := f.timers[name]; {
+	case name == "":
+	case !validName.MatchString(name):
+		f.refuse("%q is no name for the timer %s: "+nameRule, name, field)
+	case isTaken:
+		f.refuse("%s and %s are both the timer %q, and would cancel each other: give each its own name", other, field, name)
+	}
+	if f.timers == nil {
+		f.timers = map[string]string{}
+	}
+	f.timers[name], f.UseOfTime = field, cmp.Or(f.UseOfTime, "a timer")
+	return &bound[timer[M]]{f, timer[M]{w, field, string(f.Name) + "/" + name, &sync.Once{}}}
+}
+
+// keyed returns a timer with its own token. No name has a bracket, and the quotes show where a key ends.
+func keyed[M any](t *bound[timer[M]], key string) *bound[timer[M]] {
+	if t == nil { // Its use says what is wrong.
+		return nil
+	}
+	own := *t
+	own.value.token += "[" + strconv.Quote(key) + "]"
+	return &own
+}
+
+func (t *timer[M]) after(ctx *Context, id string, delay time.Duration, message M) {
+	if delay > 0 && delay < time.Millisecond { // It is no error, because the delay may be computed.
+		t.warned.Do(func() {
+			ctx.Logger().Warn("a timer has a delay of less than a millisecond: give it a unit, as in 5 * time.Second", "timer", t.field, "delay", delay)
+		})
+	}
+	ctx.sdk.Cancel(t.token)
+	ctx.sdk.SendAfterWithToken(max(delay, 0), t.receiver.At(id), t.message.Of(message), t.token)
+}
+
+func (t *timer[M]) at(ctx *Context, id string, date time.Time, message M) {
+	ctx.sdk.Cancel(t.token)
+	ctx.sdk.SendAtWithToken(date, t.receiver.At(id), t.message.Of(message), t.token)
+}
+
+func (t *Timer[M]) bind(f *function, declared reflect.StructField) {
+	name := f.nameOf(declared.Name)
+	f.checkTags(declared, "timer")
+	f.checkSent(reflect.TypeFor[M]())
+	f.refuseReply(accept[M](f, name), name)
+	t.timer = newTimer(f, declared, way[M]{f.Name, writeType[M](f.builder.Name)})
+}
+
+// After sets the timer, in place of a message that waits. With a delay of 0 or less, it is due at once.
+func (t Timer[M]) After(ctx *Context, delay time.Duration, message M) {
+	t.timer.in(ctx).after(ctx, ctx.ID(), delay, message)
+}
+
+// At is After for a date, which does not move if the call is late or repeated.
+func (t Timer[M]) At(ctx *Context, date time.Time, message M) {
+	t.timer.in(ctx).at(ctx, ctx.ID(), date, message)
+}
+
+// Cancel cancels the timer. A message that is due already can still arrive.
+func (t Timer[M]) Cancel(ctx *Context) { ctx.sdk.Cancel(t.timer.in(ctx).token) }
+
+// For returns a timer of its own for each key, such as the id of an order.
+func (t Timer[M]) For(key string) Timer[M] { return Timer[M]{keyed(t.timer, key)} }
+
+// TimerTo is a [Timer] whose message goes to the function S, as that of a [To] does. An address has
+// one waiting message for each id of the receiver, and only that address can cancel it.
+type TimerTo[S, M any] struct{ timer *bound[timer[M]] }
+
+func (t *TimerTo[S, M]) bind(f *function, declared reflect.StructField) {
+	t.timer = newTimer(f, declared, connectOneWay[S, M](f, declared, "timer"))
+}
+
+// After sends a message to the address with that id after a delay, in place of one that waits.
+func (t TimerTo[S, M]) After(ctx *Context, id string, delay time.Duration, message M) {
+	keyed(t.timer, id).in(ctx).after(ctx, id, delay, message)
+}
+
+// At is After for a date.
+func (t TimerTo[S, M]) At(ctx *Context, id string, date time.Time, message M) {
+	keyed(t.timer, id).in(ctx).at(ctx, id, date, message)
+}
+
+// Cancel cancels the message to the address with that id. One that is due already can still arrive.
+func (t TimerTo[S, M]) Cancel(ctx *Context, id string) {
+	ctx.sdk.Cancel(keyed(t.timer, id).in(ctx).token)
+}
+
+// For returns a timer of its own for each key.
+func (t TimerTo[S, M]) For(key string) TimerTo[S, M] { return TimerTo[S, M]{keyed(t.timer, key)} }
