@@ -63,6 +63,10 @@ func moduleForTest(app *plan.App) []byte {
 		own.Registry = nowhere
 	}
 	text, namespaces := own.Module(plan.DefaultAddresses), []string{app.Name}
+	if !slices.ContainsFunc(app.Functions, hasInput) { // Only other programs send to it, and their module has the ingress.
+		text = fmt.Appendf(text, "---\nkind: statefun-kafka.v1/http-ingress\nspec: {listen: %q, functions: [{function: %q, valueType: sftest/none}]}\n",
+			plan.DefaultAddresses.Web, app.Functions[0].Name)
+	}
 	for _, f := range app.Functions {
 		for _, receiver := range f.Sends {
 			if namespace, _, _ := receiver.Split(); !slices.Contains(namespaces, namespace) {
@@ -72,6 +76,10 @@ func moduleForTest(app *plan.App) []byte {
 		}
 	}
 	return text
+}
+
+func hasInput(f *plan.Function) bool {
+	return len(f.Topics)+len(f.Web.Types)+len(f.Read) > 0 || f.Schedule != nil
 }
 
 func newDecoder(in *module.Ingress, topic module.IngressTopic) *ingress.Decoder {
