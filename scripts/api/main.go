@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -35,11 +36,11 @@ func main() {
 }
 
 func check(releasedDir, currentDir string, write bool) error {
-	released, err := compile(releasedDir)
+	released, err := compile(releasedDir, publicIn(releasedDir))
 	if err != nil {
 		return err
 	}
-	current, err := compile(currentDir)
+	current, err := compile(currentDir, public)
 	if err != nil {
 		return err
 	}
@@ -51,7 +52,9 @@ func check(releasedDir, currentDir string, write bool) error {
 			return err
 		}
 		names = append(names, exportedNames(pkg)...)
-		problems = append(problems, checkCompatible(released, current, path))
+		if slices.Contains(publicIn(releasedDir), path) {
+			problems = append(problems, checkCompatible(released, current, path))
+		}
 	}
 	file := filepath.Join(currentDir, namesFile)
 	if write {
@@ -64,10 +67,18 @@ func check(releasedDir, currentDir string, write bool) error {
 	return errors.Join(append(problems, checkListed(names, strings.Fields(string(listed))))...)
 }
 
+// publicIn leaves out the packages that are newer than a release.
+func publicIn(dir string) []string {
+	return slices.DeleteFunc(slices.Clone(public), func(path string) bool {
+		_, err := os.Stat(filepath.Join(dir, strings.TrimPrefix(path, prefix)))
+		return errors.Is(err, os.ErrNotExist)
+	})
+}
+
 // compile returns the types of the public packages in a folder, and of all that they import.
 // With -trimpath, Go's build cache knows the packages of a release again wherever its sources lie.
-func compile(dir string) (types.Importer, error) {
-	list := exec.Command("go", append([]string{"list", "-trimpath", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}"}, public...)...)
+func compile(dir string, packages []string) (types.Importer, error) {
+	list := exec.Command("go", append([]string{"list", "-trimpath", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}"}, packages...)...)
 	list.Dir, list.Stderr = dir, os.Stderr
 	out, err := list.Output()
 	if err != nil {

@@ -161,7 +161,8 @@ func (k *Kit) decode(records []record) (messages []sdkhooks.Message) {
 func argumentOf(t *plan.Topic, invocation []byte) ([]byte, error) {
 	_, argument, err := protocol.ParseInvocation(invocation)
 	var m statefun.Message
-	if err = cmp.Or(err, m.UnmarshalBinary(argument)); err != nil || t.ValueFormat != "registry" {
+	err = cmp.Or(err, m.UnmarshalBinary(argument))
+	if err != nil || t.ValueFormat != "registry" {
 		return argument, err
 	}
 	for _, own := range t.GoTypes {
