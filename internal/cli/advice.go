@@ -21,11 +21,14 @@ func (p *Program) ErrorText(err error) string {
 // CompleteCommands adds the flags that chose the application to each command that a text advises, so that the command works when it is pasted into
 // the same shell. The packages that write such advice do not know the flags.
 func (p *Program) CompleteCommands(text string) string {
-	if p.applicationFlags == "" {
+	if p.applicationFlags == "" && p.BuiltIn == nil {
 		return text
 	}
 	return applicationCommand.ReplaceAllStringFunc(text, func(command string) string {
-		if strings.Contains(command, " --") {
+		if p.BuiltIn != nil { // statefun-kafka itself lacks the generated module
+			command = p.BuiltIn.Command + strings.TrimPrefix(command, "statefun-kafka")
+		}
+		if p.applicationFlags == "" || strings.Contains(command, " --") {
 			return command
 		}
 		return command + " " + p.applicationFlags

@@ -21,10 +21,10 @@ var openers = []opener{
 	{"net/http", []string{"Client", "Transport", "DefaultClient", "DefaultTransport", "Get", "Head", "Post", "PostForm"},
 		[]string{
 			"invoker", "internal/kafka", "internal/kafka/registry", "internal/admin/adminapi", "internal/admin/client", "internal/traces", "internal/worker/httpout",
-			"internal/login",
+			"internal/login", "sf/worker",
 		},
 		"only invoker calls out over HTTP, httpout for functions, login and kafka for tokens, adminapi to other workers, " +
-			"client to adminapi, registry to a schema registry, and traces to a collector"},
+			"client to adminapi, registry to a schema registry, dev to a rebuilt program, and traces to a collector"},
 	{"net", []string{"Dial", "DialTimeout", "DialTCP", "DialUnix", "Dialer"},
 		[]string{
 			"invoker", "internal/kafka", "internal/admin", "internal/admin/adminapi", "internal/admin/client", "internal/cli", "internal/doctor",
@@ -126,6 +126,9 @@ var starts = map[string]int{
 	"internal/rehearsal": 1,
 	// What renews a token, which Login.Close waits for. After a reload nobody does: it ends with its fetch, which is cancelled.
 	"internal/login": 1,
+	// The server of dev and its watcher, which dev waits for. The wait for a rebuilt program, which its stop waits for. The wait for the
+	// calls of an old version, and the input of a rebuilt program, which end with those.
+	"sf/worker": 5,
 	// The worker that is measured.
 	"internal/benchmark": 1,
 	// The timer that takes a silent stream of events for broken.

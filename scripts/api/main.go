@@ -22,7 +22,9 @@ const (
 )
 
 // public are the packages that programs import.
-var public = []string{prefix + "embedded", prefix + "module", prefix + "sf", prefix + "sf/sftest", prefix + "statefun", prefix + "statefun/statefuntest"}
+var public = []string{
+	prefix + "embedded", prefix + "module", prefix + "sf", prefix + "sf/sftest", prefix + "sf/worker", prefix + "statefun", prefix + "statefun/statefuntest",
+}
 
 func main() {
 	released := flag.String("released", "", "folder with the sources of the last release")

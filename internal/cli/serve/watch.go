@@ -41,7 +41,8 @@ type moduleWatcher struct {
 
 	problem     string // why the worker has refused the module; empty if it has not
 	lastReload  time.Time
-	restartsFor restarter // may be nil
+	restartsFor restarter     // may be nil
+	generated   func() []byte // nil unless the program has a module built in
 }
 
 // A restarter gets the changes of a reload, and reports whether it starts the worker again for those that are refused.
@@ -52,6 +53,12 @@ func newModuleWatcher(paths []string, poll bool, interval time.Duration, log *sl
 	w := &moduleWatcher{paths: paths, poll: poll, interval: interval, log: log}
 	w.loaded = w.fingerprint()
 	return w
+}
+
+// include makes the watcher also look at a generated module, and take its present text as loaded.
+func (w *moduleWatcher) include(generated func() []byte) {
+	w.generated = generated
+	w.loaded = w.fingerprint()
 }
 
 // run watches until ctx is done.
@@ -126,6 +133,9 @@ func (w *moduleWatcher) reload(ctx context.Context) bool {
 // fingerprint hashes the names and contents of all module files. It follows symbolic links, such as those of a Kubernetes ConfigMap.
 func (w *moduleWatcher) fingerprint() [sha256.Size]byte {
 	sum := sha256.New()
+	if w.generated != nil {
+		sum.Write(w.generated())
+	}
 	for _, file := range module.Files(w.paths, module.Options{}) {
 		fmt.Fprintf(sum, "\n%s\n", file)
 		if err := addContent(sum, file); err != nil {

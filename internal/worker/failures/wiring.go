@@ -7,6 +7,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/calls"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
+	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
 // Workers and function servers are replaced in any order. Meanwhile a valid message can reach code
@@ -45,7 +46,7 @@ func (h *Handler) differs(c *calls.Call, err error) (s Stream, differs bool) {
 		return s, c.OtherWiring
 	case call.OtherWiring:
 		return s, true
-	case call.BlamesMessage():
+	case call.BlamesMessage(), c.Spec.Transport.Kind == module.TransportInProcess: // A call in the process has no status.
 		// Equal digests are not enough: a worker with another module may have read the message.
 		s.Topic, differs = h.Loop.Undeclared(c)
 	}

@@ -1,0 +1,12 @@
+package module
+
+import "github.com/statefun-kafka/statefun-kafka/internal/protocol/modulehooks"
+
+func init() {
+	modulehooks.LoadGenerated = func(text []byte, paths []string, options any) (any, error) {
+		r := newReader(options.(Options))
+		r.read("the generated module", text)
+		r.readAll(paths)
+		return r.finish()
+	}
+}

@@ -1,0 +1,104 @@
+package serving
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/sf/internal/plan"
+	"github.com/statefun-kafka/statefun-kafka/statefun"
+)
+
+// A Server serves the functions of an application over HTTP.
+type Server struct {
+	Addr   string
+	Tokens []string      // nil lets every caller in
+	Drain  time.Duration // 0 is the default
+	Log    *slog.Logger
+	// Listening is told the address once calls are accepted. It may be nil.
+	Listening func(net.Addr) error
+}
+
+// Run opens the dependencies, and serves until ctx ends. It listens only after they are open, so that
+// a probe of the port tells whether the server is ready. It closes them after the drain.
+func (s Server) Run(ctx context.Context, app *plan.App) (err error) {
+	h, err := app.Handler()
+	if err != nil {
+		return err
+	}
+	h.Logger, h.Tokens, h.Grace = s.Log, s.Tokens, s.Drain
+	closeAll, err := app.Open(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, closeAll()) }()
+	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", s.Addr)
+	if err != nil {
+		return fmt.Errorf("serve the functions: %w", err)
+	}
+	if s.Listening != nil {
+		if err := s.Listening(listener.Addr()); err != nil {
+			return errors.Join(err, listener.Close())
+		}
+	}
+	return h.Serve(ctx, listener)
+}
+
+func defineServe(flags *flag.FlagSet) func(context.Context, *plan.App) error {
+	host := flags.String("host", "127.0.0.1", "address to listen at, 0.0.0.0 for all")
+	port := flags.Uint("port", 8000, "port to listen at")
+	tokenFile := flags.String("token-file", "", "file with tokens, one on each line, of which every call must have one")
+	drain := duration(statefun.DefaultGrace)
+	flags.Var(&drain, "drain", "how long running calls may take after SIGTERM, or $STATEFUN_DRAIN")
+	return func(ctx context.Context, app *plan.App) (err error) {
+		s := Server{
+			Addr: net.JoinHostPort(*host, fmt.Sprint(*port)), Log: slog.New(slog.NewTextHandler(os.Stderr, nil)),
+			Drain: max(time.Duration(drain), time.Nanosecond), // Here 0 means no wait.
+		}
+		if *tokenFile != "" {
+			if s.Tokens, err = readTokens(*tokenFile); err != nil {
+				return err
+			}
+		}
+		return s.Run(ctx, app)
+	}
+}
+
+func readTokens(file string) (tokens []string, err error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, fmt.Errorf("--token-file: %w", err)
+	}
+	for line := range strings.Lines(string(text)) {
+		line = strings.TrimSpace(line)
+		if line != "" && !strings.HasPrefix(line, "#") {
+			tokens = append(tokens, line)
+		}
+	}
+	if len(tokens) == 0 {
+		return nil, fmt.Errorf("--token-file: %s has no token: write one on each line", file)
+	}
+	return tokens, nil
+}
+
+// A duration is a flag that also takes the unit min, as the flags of a worker do.
+type duration time.Duration
+
+// String implements flag.Value.
+func (d *duration) String() string { return time.Duration(*d).String() }
+
+// Set implements flag.Value.
+func (d *duration) Set(text string) error {
+	parsed, err := time.ParseDuration(strings.Replace(text, "min", "m", 1))
+	if err != nil || parsed < 0 {
+		return errors.New("write a number and a unit, such as 30s or 2m")
+	}
+	*d = duration(parsed)
+	return nil
+}

@@ -1,0 +1,169 @@
+package worker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/statefun-kafka/statefun-kafka/sf/internal/plan"
+	"github.com/statefun-kafka/statefun-kafka/statefun"
+)
+
+// The broker and the worker of dev stay in the first process, so that records and state outlive a
+// rebuild. The worker calls one URL, behind which the version of the functions changes.
+
+// A version is one build of the functions.
+type version struct {
+	module  []byte
+	note    string // on the order of a backlog
+	handler http.Handler
+	// stop closes the dependencies, and ends the process of a rebuilt version.
+	stop  func() error
+	calls sync.WaitGroup
+}
+
+// devFunctions serves the newest version that has started.
+type devFunctions struct {
+	at  plan.Addresses
+	log *slog.Logger
+
+	mu      sync.Mutex
+	current *version
+	isEnded bool
+}
+
+func (a *application) adaptDev(cmd *cobra.Command, from *sources) {
+	cmd.Long += "\n\nWhen a source file is saved, the program is built again, and the new functions take over the records and the state.\n" +
+		"If the new code does not compile or start, the old code goes on. With --watch=false nothing is rebuilt."
+	runWorker := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if watch, err := cmd.Flags().GetBool("watch"); err != nil || !watch {
+			from = nil
+		}
+		return a.develop(cmd.Context(), from, func() error { return runWorker(cmd, args) })
+	}
+}
+
+// develop serves the functions until the worker has drained.
+func (a *application) develop(ctx context.Context, from *sources, runWorker func() error) error {
+	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", anyLocalPort)
+	if err != nil {
+		return fmt.Errorf("serve the functions: %w", err)
+	}
+	defer listener.Close()
+	a.at.Functions = "http://" + listener.Addr().String() + "/"
+	h, err := a.plan.Handler()
+	if err != nil {
+		return err
+	}
+	h.Logger = a.program.Log
+	closeAll, err := a.plan.Open(ctx)
+	if err != nil {
+		return err
+	}
+	// The first version runs in this process, where a debugger sees it.
+	d := &devFunctions{at: a.at, log: a.program.Log}
+	d.use(&version{module: a.plan.Module(a.at), note: a.plan.NoteOnBacklogOrder(), handler: h, stop: closeAll})
+	a.program.BuiltIn.Module = d.module
+
+	server := &http.Server{Handler: d, ReadHeaderTimeout: time.Minute}
+	watching, stopWatching := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { _ = server.Serve(listener) }) // If it fails, the worker logs that its calls do.
+	if from != nil {
+		running.Go(func() { from.watch(watching, d.log, func() { d.rebuild(watching, from) }) })
+	}
+	err = runWorker()
+	stopWatching()
+	err = errors.Join(err, server.Close())
+	running.Wait()
+	return errors.Join(err, d.end())
+}
+
+const anyLocalPort = "127.0.0.1:0"
+
+func (d *devFunctions) module() []byte {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.current.module
+}
+
+// ServeHTTP implements http.Handler.
+func (d *devFunctions) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	d.mu.Lock()
+	if d.isEnded {
+		d.mu.Unlock()
+		w.WriteHeader(http.StatusServiceUnavailable)
+		return
+	}
+	v := d.current
+	v.calls.Add(1)
+	d.mu.Unlock()
+	defer v.calls.Done()
+	v.handler.ServeHTTP(w, r)
+}
+
+// use gives all further calls to a version, and returns the one before it.
+func (d *devFunctions) use(next *version) (old *version) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	old, d.current = d.current, next
+	if next.note != "" && (old == nil || old.note != next.note) {
+		d.log.Warn(next.note)
+	}
+	return old
+}
+
+func (d *devFunctions) end() error {
+	d.mu.Lock()
+	d.isEnded = true
+	last := d.current
+	d.mu.Unlock()
+	return last.drain()
+}
+
+// drain stops a version that gets no more calls. A call that hangs must not hold up the code that mends it.
+func (v *version) drain() error {
+	ctx, ended := context.WithTimeout(context.Background(), statefun.DefaultGrace)
+	go func() { // Nobody waits for it after the timeout: it ends with the last call.
+		v.calls.Wait()
+		ended()
+	}()
+	<-ctx.Done()
+	return v.stop()
+}
+
+func (d *devFunctions) rebuild(ctx context.Context, from *sources) {
+	next, err := d.startVersion(ctx, from)
+	if err != nil {
+		if ctx.Err() == nil {
+			d.log.Error("the saved code cannot be used: the old functions go on", "error", err)
+		}
+		return
+	}
+	if err := d.use(next).drain(); err != nil {
+		d.log.Warn("the old functions have not stopped cleanly", "error", err)
+	}
+	d.log.Info("the program was rebuilt: the new functions are in use")
+}
+
+// proxyTo returns a handler that passes calls to the process of a version, and a function that closes its connections.
+func proxyTo(address string) (proxy http.Handler, closeIdle func()) {
+	transport := &http.Transport{MaxIdleConnsPerHost: 1024, DisableCompression: true}
+	return &httputil.ReverseProxy{
+		Rewrite:   func(r *httputil.ProxyRequest) { r.SetURL(&url.URL{Scheme: "http", Host: address}) },
+		Transport: transport, FlushInterval: -1, // The answers to the calls of one request come one by one.
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
+			http.Error(w, "the rebuilt program does not answer: "+err.Error(), http.StatusBadGateway)
+		},
+	}, transport.CloseIdleConnections
+}
