@@ -125,7 +125,8 @@ func TestProgramsInGoStopAtSIGTERM(t *testing.T) {
 			continue
 		}
 		endsByItself := strings.Contains(p.code, "context.WithCancel(context.Background())")
-		if found++; !endsByItself && !strings.Contains(p.code, "os.Interrupt, syscall.SIGTERM)") {
+		hasCommands := strings.Contains(p.code, "worker.Main(") || strings.Contains(p.code, "sf.Main(")
+		if found++; !endsByItself && !hasCommands && !strings.Contains(p.code, "os.Interrupt, syscall.SIGTERM)") {
 			t.Errorf("a main of %s does not end its context at SIGTERM, so a deployment would cut its calls off", p.name)
 		}
 	}
