@@ -79,7 +79,7 @@ type Endpoint struct {
 	CallLimit      int    `json:"callLimit" doc:"Most calls that it gets at once now"`
 	ReadyAddresses int    `json:"readyAddresses" doc:"Addresses that wait for their turn to be called"`
 	// Failure tells an endpoint that fails for everybody from one that does not answer: it has a status then.
-	Failure *Failure `json:"failure,omitempty" doc:"The last failed attempt, while the circuit is open"`
+	Failure *Failure `json:"failure,omitempty" doc:"The last failed attempt, while the circuit is open or all calls are refused"`
 	// RefusedAddresses and RefusesAll tell of an endpoint that is up and takes no more calls.
 	RefusedAddresses int  `json:"refusedAddresses,omitempty" doc:"Addresses whose last call it refused because there are too many (status 429)"`
 	RefusesAll       bool `json:"refusesAll,omitempty" doc:"It has refused every call for some seconds"`

@@ -284,7 +284,8 @@ func testAddressesWhoseCallsAreRefusedAreToldOf(t *testing.T) {
 	r.says("endpoint refuses calls", "function=test/f")
 	r.until("its view says so", func() bool {
 		all, err := r.worker.control.Endpoints(t.Context())
-		return err == nil && len(all) == 1 && all[0].RefusesAll && all[0].RefusedAddresses == ids
+		return err == nil && len(all) == 1 && all[0].RefusesAll && all[0].RefusedAddresses == ids &&
+			all[0].Failure != nil && strings.Contains(all[0].Failure.Error, "status 429")
 	})
 	r.turned(&book, health.LongWait, "throttled")
 	r.status.Store(0)

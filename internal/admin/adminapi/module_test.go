@@ -76,7 +76,8 @@ func TestTheStatusTellsOfAnEndpointThatRefusesEveryCall(t *testing.T) {
 		w.RefusesCalls = true
 		var found adminapi.Status
 		ask(t, http.MethodGet, serve(t, w, adminapi.Config{}, access.Config{})+"/status", "").into(t, &found)
-		if len(found.Troubles) != 1 || found.Healthy || found.Troubles[0].Kind != adminapi.TroubleRefused || found.Troubles[0].Function != "example/*" {
+		if len(found.Troubles) != 1 || found.Healthy || found.Troubles[0].Kind != adminapi.TroubleRefused || found.Troubles[0].Function != "example/*" ||
+			!strings.Contains(found.Troubles[0].Why, "the pid 7") {
 			t.Errorf("%+v", found)
 		}
 	})

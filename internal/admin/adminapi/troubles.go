@@ -128,7 +128,10 @@ func endpointTroubles(endpoints []WorkerEndpoint) (list []Trouble) {
 			t = openCircuitTrouble(e)
 		case e.RefusesAll && !serves[e.Functions]:
 			t.Kind, t.What = TroubleRefused, fmt.Sprintf("the endpoint of %s refuses every call because there are too many", e.Functions)
-			t.Advice = "See in the worker's log which limit it has or what it waits for, or run more instances; the worker tries again by itself"
+			t.Advice = "See which limit it has or what it waits for, or run more instances; the worker tries again by itself"
+			if e.Failure != nil {
+				t.Why = e.Failure.Error
+			}
 		default:
 			continue
 		}

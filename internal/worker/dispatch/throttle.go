@@ -6,6 +6,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/backoff"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/invoker"
 )
 
 const (
@@ -79,12 +80,18 @@ type refusal struct {
 	singledOut time.Duration // how long it was refused while others were served
 }
 
-// Refusals is what the log has to say of an endpoint that refuses calls because there are too many.
+// Refusals is what the log and status have to say of an endpoint that refuses calls because there are too many.
 type Refusals struct {
 	Since  time.Time // without a pause of probePatience
 	Logged time.Time // when the log said so last
 	latest time.Time
+
+	// Last has the function's own words, which may name what it waits for.
+	Last *invoker.Error
 }
+
+// Latest is the time of the last refusal.
+func (r *Refusals) Latest() time.Time { return r.latest }
 
 func (r *Refusals) add(now time.Time) {
 	if now.Sub(r.latest) > probePatience {

@@ -204,6 +204,7 @@ const (
 
 func (h *Handler) logRefusals(c *dispatch.Call, err *invoker.Error, now time.Time) {
 	e := c.Endpoint()
+	e.Refusals.Last = err
 	if now.Sub(e.Refusals.Since) < RefusedFor || now.Sub(e.Refusals.Logged) < refusalsLogEvery {
 		return
 	}

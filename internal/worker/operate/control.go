@@ -370,16 +370,21 @@ func (c *Control) Endpoints(ctx context.Context) (list []control.Endpoint, err e
 			list = append(list, control.Endpoint{
 				Functions: e.Name(), Function: function, URL: e.Spec().Shown(), Circuit: e.Circuit().String(), CallsInFlight: e.Flight(), CallLimit: e.Limit(),
 				ReadyAddresses: e.Ready() + e.Postponed(), RefusedAddresses: e.Refused(), RefusesAll: e.StillRefuses(c.loop.Now()),
-				Failure: endpointFailure(e),
+				Failure: endpointFailure(e, c.loop.Now()),
 			})
 		}
 	})
 	return list, err
 }
 
-// endpointFailure is the last failure of an endpoint whose circuit is open, in the words of a failed call.
-func endpointFailure(e *dispatch.Endpoint) *control.Failure {
+// endpointFailure is the last failure of an endpoint whose circuit is open, or that refuses all calls,
+// in the words of a failed call.
+func endpointFailure(e *dispatch.Endpoint, now time.Time) *control.Failure {
 	f := e.Fault()
+	if last := e.Refusals.Last; f.Err == nil && last != nil && e.StillRefuses(now) {
+		at := e.Refusals.Latest()
+		return &control.Failure{First: at, Last: at, Attempts: 1, Kind: failures.Reason(last), Status: last.Status, Error: last.Error()}
+	}
 	if f.Err == nil {
 		return nil
 	}

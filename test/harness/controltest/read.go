@@ -93,6 +93,7 @@ func (w *Worker) Endpoints(ctx context.Context) ([]control.Endpoint, error) {
 	e := control.Endpoint{Functions: "example/*", URL: "http://localhost:8000", Circuit: "closed", CallLimit: 64}
 	if w.RefusesCalls {
 		e.RefusedAddresses, e.RefusesAll = 1, true
+		e.Failure = &control.Failure{Kind: "status", Status: 429, Error: "status 429: the pid 7 has the lock"}
 	}
 	if w.Down != nil {
 		e.Circuit, e.Failure = "open", w.Down
