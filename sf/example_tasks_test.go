@@ -141,10 +141,13 @@ func (l *Lookup) Ask(ctx *sf.Context, customer string) error {
 }
 
 func (l *Lookup) Found(ctx *sf.Context, r sf.Response[string]) error {
-	var c Customer
-	if !r.OK() || r.Decode(&c) != nil {
+	if !r.OK() {
 		ctx.Logger().Warn("the customer was not found", "status", r.Status)
 		return nil
+	}
+	var c Customer
+	if err := r.Decode(&c); err != nil {
+		return err
 	}
 	l.Greet.Send(ctx, r.Request, c)
 	return nil

@@ -61,10 +61,10 @@ func oneLine(text string, limit int) string {
 // asInvalid returns the InvalidMessageError in the chain of err, or nil. An error of a codec
 // with a nil pointer in it blames no message.
 func asInvalid(err error) *InvalidMessageError {
-	if findError(err, isNilPointer) != nil {
-		return nil
+	var invalid *InvalidMessageError
+	if findError(err, isNilPointer) == nil {
+		invalid, _ = errors.AsType[*InvalidMessageError](err)
 	}
-	invalid, _ := errors.AsType[*InvalidMessageError](err)
 	return invalid
 }
 

@@ -108,10 +108,6 @@ func TestSharedMemoryDoesNotMakeAWindowDependOnItsBatches(t *testing.T) {
 			Own       Part
 			Other     *Part
 		}
-		node struct {
-			N           int
-			Left, Right *node
-		}
 	)
 	number, list, table := 0, []int{0, 0}, map[string]int{}
 	t.Run("fields", batchesChangeNothing(true,
@@ -155,6 +151,16 @@ func TestSharedMemoryDoesNotMakeAWindowDependOnItsBatches(t *testing.T) {
 	if number != 0 || !slices.Equal(list, []int{0, 0}) || len(table) != 0 {
 		t.Errorf("a later message has changed a global: %v, %v, %v", number, list, table)
 	}
+}
+
+func TestElementsThatShareMemoryDoNotMakeAWindowDependOnItsBatches(t *testing.T) {
+	type (
+		inner struct{ Open *int }
+		node  struct {
+			N           int
+			Left, Right *node
+		}
+	)
 	t.Run("elements of a slice", batchesChangeNothing(true,
 		func(v *[]*int, e edit) { *v = append(*v, &e.N, &e.N) },
 		func(v *[]*int, e edit) { bump(e.N, *v...) }))
@@ -198,13 +204,6 @@ func TestWhatJSONChangesDoesNotMakeAWindowDependOnItsBatches(t *testing.T) {
 			Text  string
 			Bytes int
 		}
-		left    struct{ N int }
-		right   struct{ N int }
-		clashes struct {
-			left
-			right
-			Sum int
-		}
 	)
 	zone := time.FixedZone("Somewhere", 5400)
 	t.Run("omitempty", batchesChangeNothing(true,
@@ -241,6 +240,18 @@ func TestWhatJSONChangesDoesNotMakeAWindowDependOnItsBatches(t *testing.T) {
 		}
 		(*v)["é"[:1]] += e.N
 	}))
+}
+
+func TestATypeThatJSONReadsOtherwiseDoesNotMakeAWindowDependOnItsBatches(t *testing.T) {
+	type (
+		left    struct{ N int }
+		right   struct{ N int }
+		clashes struct {
+			left
+			right
+			Sum int
+		}
+	)
 	t.Run("a method for reading", batchesChangeNothing(false, func(v *halvedOnReading, e edit) { *v += halvedOnReading(e.N) }))
 	t.Run("two fields with one key", batchesChangeNothing(false, func(v *clashes, e edit) {
 		v.left.N += e.N

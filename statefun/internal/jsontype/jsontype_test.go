@@ -29,7 +29,7 @@ type (
 		mu     sync.RWMutex
 		cache  []int  `json:"-"`
 		Hook   func() `json:"-"`
-		Dash   int    `json:"-,"`
+		Dash   int    `json:"-,"` //nolint:staticcheck // encoding/json reads this tag as the name "-"
 		Name   string `json:"name,omitempty,inline" db:"json:x"`
 		At     time.Time
 		Sum    *big.Int

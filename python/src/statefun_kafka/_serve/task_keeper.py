@@ -93,7 +93,7 @@ def _all_tasks() -> list[asyncio.Task[Any]]:
     if sys.version_info < (3, 12):
         references = list(vars(asyncio.tasks)["_all_tasks"].data)  # Other threads cannot interrupt this copy.
         return [task for each in references if (task := each()) is not None]
-    classes = [asyncio.Task]
+    classes: list[type] = [asyncio.Task]
     for cls in classes:
         classes.extend(cls.__subclasses__())
     return [each for each in gc.get_referrers(*classes) if issubclass(type(each), asyncio.Task)]
