@@ -2,16 +2,19 @@ package sf
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"reflect"
 	"strings"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/sf/internal/plan"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
 // A Reply is a caller that waits for an R. As a state, it lets a later message answer. The zero
-// Reply, which comes with a record, answers nobody.
+// Reply, which comes with a record, answers nobody. A handler that neither sends nor stores its Reply
+// gets a warning, and fails a test.
 //
 // Web clients get a reply with status 200, or with the status that a method HTTPStatus() int of R
 // returns. An [Answer] also chooses their headers and body.
@@ -34,13 +37,17 @@ func (r *Reply[R]) setCaller(caller Address, t *turn) {
 }
 
 // IsWaiting reports whether there is a caller that Send has not answered.
-func (r Reply[R]) IsWaiting() bool { return r.caller.Type != "" }
+func (r Reply[R]) IsWaiting() bool {
+	return r.caller.Type != "" && (r.turn == nil || !r.turn.isAnswered.Load())
+}
 
 // Send answers the caller, and makes r the zero Reply.
 func (r *Reply[R]) Send(ctx *Context, value R) {
 	switch {
 	case r.turn == ctx.turn: // Only this way tells a workflow which of its calls is answered.
-		ctx.sdk.Reply(ctx.replyTo(r.caller, r.replyType(), value))
+		if !r.turn.isAnswered.Swap(true) {
+			ctx.sdk.Reply(ctx.replyTo(r.caller, r.replyType(), value))
+		}
 	case r.IsWaiting():
 		ctx.sdk.Send(r.caller, ctx.replyTo(r.caller, r.replyType(), value))
 	}
@@ -52,6 +59,9 @@ func (r Reply[R]) MarshalJSON() ([]byte, error) {
 	if !r.IsWaiting() {
 		return []byte("null"), nil
 	}
+	if r.turn != nil { // A Reply can be anywhere in a state, and each way of storing it comes here.
+		r.turn.isReplyStored.Store(true)
+	}
 	return json.Marshal([2]string{string(r.caller.Type), r.caller.ID})
 }
 
@@ -61,6 +71,17 @@ func (r *Reply[R]) UnmarshalJSON(text []byte) error {
 	err := json.Unmarshal(text, &parts)
 	*r = Reply[R]{caller: statefun.TypeName(parts[0]).At(parts[1])}
 	return err
+}
+
+// warnOfLostReply must follow the saving of the states. It does not fail the call, because one caller
+// that waits in vain does less harm than an address that stops.
+func (ctx *Context) warnOfLostReply() {
+	t := ctx.turn
+	if t.owesReply && !t.isAnswered.Load() && !t.isReplyStored.Load() {
+		t.handler.warned.Do(func() {
+			ctx.Logger().Warn("a caller waits in vain (this is logged once)", "error", fmt.Errorf("%s %w", t.handler.name, plan.ErrLostReply))
+		})
+	}
 }
 
 type withStatus interface{ HTTPStatus() int }

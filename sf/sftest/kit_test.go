@@ -68,7 +68,7 @@ func (f *fakeTest) Fatalf(text string, a ...any) {
 	panic(f)
 }
 
-func failuresOf(test func(*sftest.Kit)) (failures []string) {
+func failuresOf(app *sf.App, test func(*sftest.Kit)) (failures []string) {
 	f := &fakeTest{}
 	defer func() {
 		if value := recover(); value != nil && value != f {
@@ -105,7 +105,7 @@ func TestMistakesFailTheTestByName(t *testing.T) {
 		"Till.Sum was changed":   func(k *sftest.Kit) { _, till := leak(k); till.Sum++ },
 		"wait for its goroutine": func(k *sftest.Kit) { ctx, till := leak(k); till.Booked.Publish(ctx, 1) },
 	} {
-		if failures := failuresOf(test); !slices.ContainsFunc(failures, func(f string) bool { return strings.Contains(f, text) }) {
+		if failures := failuresOf(app, test); !slices.ContainsFunc(failures, func(f string) bool { return strings.Contains(f, text) }) {
 			t.Errorf("no failure says %q: %q", text, failures)
 		}
 	}

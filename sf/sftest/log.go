@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"sync"
 
+	"github.com/statefun-kafka/statefun-kafka/sf/internal/plan"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
@@ -21,12 +22,16 @@ func (l *testLog) logger() *slog.Logger {
 	return slog.New(slog.NewTextHandler(l, &slog.HandlerOptions{ReplaceAttr: l.inspect}))
 }
 
-// inspect fails the test for an output that comes after its handler, which no error can report.
+// inspect fails the test for the mistakes that fail no call: an output after its handler, and a lost Reply.
 func (l *testLog) inspect(_ []string, a slog.Attr) slog.Attr {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err, _ := a.Value.Any().(error); errors.Is(err, statefun.ErrOver) && !l.isClosed {
+	switch err, _ := a.Value.Any().(error); {
+	case l.isClosed:
+	case errors.Is(err, statefun.ErrOver):
 		l.t.Errorf("sftest: let the handler wait for its goroutines: %v", err)
+	case errors.Is(err, plan.ErrLostReply):
+		l.t.Errorf("sftest: %v", err)
 	}
 	return a
 }
