@@ -1,6 +1,7 @@
 package sf
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"sync"
 	"unsafe"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
@@ -135,10 +137,15 @@ func accept[M any](f *function, sender string) *handler {
 		return nil
 	}
 	t, call := readType[M](f.builder.Name), callOf[M](f, h)
+	own := reflect.TypeFor[M]()
+	refusesNull := own.Kind() == reflect.Struct && builtIn[own] == nil && !sdkhooks.HasOwnEncoding(own)
 	f.routes[t.Name()] = func(ctx *Context, m statefun.Message) error {
 		value, err := t.From(m)
 		if err != nil {
 			return err
+		}
+		if refusesNull && string(bytes.TrimSpace(m.Bytes())) == "null" { // JSON would make an empty struct of it.
+			return Invalid("the value is null, which is no %s: to take null, use a pointer", own)
 		}
 		return call(ctx, value)
 	}

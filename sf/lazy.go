@@ -11,7 +11,7 @@ import (
 // one, so a field can change from one to the other.
 //
 // An error of Get fails the call, even if the handler ignores it. So does a pointer or a Go map that
-// the handler changes without Set.
+// the handler changes without a later Set.
 type Lazy[V any] struct{ spec *bound[statefun.ValueSpec[V]] }
 
 func (l *Lazy[V]) bind(f *function, declared reflect.StructField) {
@@ -46,6 +46,7 @@ func (l Lazy[V]) Set(ctx *Context, value V) {
 	spec := l.spec.in(ctx)
 	spec.Set(ctx.sdk, value)
 	ctx.turn.releaseOne(statePart{state: spec.Name()})
+	lend(ctx.turn, statePart{state: spec.Name()}, spec.Type(), value)
 }
 
 // Remove deletes the value.

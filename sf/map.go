@@ -19,7 +19,7 @@ import (
 // outside. [Prefetch] saves such repetitions.
 //
 // An error of a read fails the call, even if the handler ignores it. So does a pointer or a Go map
-// that the handler changes without Set.
+// that the handler changes without a later Set.
 type Map[K comparable, V any] struct {
 	spec *bound[statefun.MapSpec[K, V]]
 }
@@ -77,6 +77,7 @@ func (m Map[K, V]) Range(ctx *Context, r Range) ([]Entry[K, V], error) {
 func (m Map[K, V]) Set(ctx *Context, key K, value V) {
 	m.spec.in(ctx).Set(ctx.sdk, key, value)
 	m.release(ctx, key)
+	m.lend(ctx, key, value)
 }
 
 // Remove deletes the entry of a key, if the map has one.

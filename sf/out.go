@@ -1,6 +1,7 @@
 package sf
 
 import (
+	"errors"
 	"fmt"
 	"reflect"
 
@@ -24,6 +25,8 @@ type output[T any] struct {
 	encode func(T) ([]byte, error)
 }
 
+var errNilRecord = errors.New("the value is nil: to write a tombstone, call Delete")
+
 func (out *Out[T]) bind(f *function, declared reflect.StructField) {
 	f.checkTags(declared, "topic")
 	t, name, topic := reflect.TypeFor[T](), f.nameOf(declared.Name), f.tag(declared, "topic")
@@ -46,7 +49,13 @@ func (out *Out[T]) bind(f *function, declared reflect.StructField) {
 	default:
 		f.checkJSON(t, ofOutside)
 	}
-	o.encode = func(value T) ([]byte, error) { return c.encode(reflect.ValueOf(&value).Elem()) }
+	o.encode = func(value T) ([]byte, error) {
+		v := reflect.ValueOf(&value).Elem()
+		if v.Kind() == reflect.Pointer && v.IsNil() { // An In gives nil for a tombstone, and the text null would delete nothing.
+			return nil, errNilRecord
+		}
+		return c.encode(v)
+	}
 	if text, is := any(func(value string) ([]byte, error) { return []byte(value), nil }).(func(T) ([]byte, error)); is && !hasSchema {
 		o.encode = text // The most common output needs no reflection.
 	}
@@ -55,9 +64,6 @@ func (out *Out[T]) bind(f *function, declared reflect.StructField) {
 
 // protoAsJSON names the message, because its schema may have several.
 func protoAsJSON(v reflect.Value) ([]byte, error) {
-	if v.IsNil() {
-		return nil, errNilPointer
-	}
 	message := v.Interface().(proto.Message)
 	text, err := protojson.Marshal(message)
 	if err != nil || text[0] != '{' { // A well-known type may be a plain value.

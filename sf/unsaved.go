@@ -24,7 +24,7 @@ func (f *function) checkUnsaved(t *turn) error {
 	defer t.mu.Unlock()
 	for at, isChanged := range t.lent {
 		if isChanged() {
-			return fmt.Errorf("the handler has changed a value of the state %s in place, which stores nothing: call Set, or change a copy", at.state)
+			return fmt.Errorf("the handler has changed a value of the state %s in place, which stores nothing: call Set after the change, or change a copy", at.state)
 		}
 	}
 	return nil
@@ -72,7 +72,7 @@ func isLent[V any]() bool {
 	return kind == reflect.Pointer || kind == reflect.Map
 }
 
-// lend watches a value that a Lazy or a Map returns.
+// lend watches a value that a Lazy or a Map returns, or has been given.
 func lend[V any](t *turn, at statePart, of statefun.Type[V], value V) {
 	if !isLent[V]() {
 		return

@@ -95,6 +95,7 @@ func TestMistakesFailTheTestByName(t *testing.T) {
 		"only [booked orders]":   func(k *sftest.Kit) { k.Produce("order", "ada", Order{}) },
 		"not sftest_test.Other":  func(k *sftest.Kit) { k.Produce("orders", "ada", Other{}) },
 		"field cents":            func(k *sftest.Kit) { k.Produce("orders", "ada", `{"cents":"many"}`) },
+		"the value is null":      func(k *sftest.Kit) { k.Produce("orders", "ada", "null") },
 		"has no key":             func(k *sftest.Kit) { k.Produce("orders", "", Order{}) },
 		"only to [booked]":       func(k *sftest.Kit) { k.Records("books") },
 		"add sf.Web":             func(k *sftest.Kit) { k.Post("till", "ada", Order{}) },
