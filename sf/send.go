@@ -19,6 +19,16 @@ type way[M any] struct {
 	message  statefun.Type[M]
 }
 
+// warnOfEmptyID does not fail the call, because the empty id is a valid one.
+func (ctx *Context) warnOfEmptyID(receiver statefun.TypeName, id string) {
+	if id == "" {
+		ctx.turn.function.warnedOfID.Do(func() {
+			ctx.Logger().Warn("a message goes to the empty id, so all such messages share one state (this is logged once): "+
+				"look for a field that was not filled, or choose an id such as main", "receiver", string(receiver))
+		})
+	}
+}
+
 // Remote stands for a function of another program, as in To[sf.Remote, Charge] with the tag
 // `function:"bank/card"`. A second module file gives that function its endpoint.
 type Remote struct{}
@@ -26,6 +36,7 @@ type Remote struct{}
 // Send sends a message to the address with that id.
 func (t To[S, M]) Send(ctx *Context, id string, message M) {
 	w := t.way.in(ctx)
+	ctx.warnOfEmptyID(w.receiver, id)
 	ctx.sdk.Send(w.receiver.At(id), w.message.Of(message))
 }
 
@@ -177,12 +188,16 @@ func (t *TimerTo[S, M]) bind(f *function, declared reflect.StructField) {
 
 // After sends a message to the address with that id after a delay, in place of one that waits.
 func (t TimerTo[S, M]) After(ctx *Context, id string, delay time.Duration, message M) {
-	keyed(t.timer, id).in(ctx).after(ctx, id, delay, message)
+	own := keyed(t.timer, id).in(ctx)
+	ctx.warnOfEmptyID(own.receiver, id)
+	own.after(ctx, id, delay, message)
 }
 
 // At is After for a date.
 func (t TimerTo[S, M]) At(ctx *Context, id string, date time.Time, message M) {
-	keyed(t.timer, id).in(ctx).at(ctx, id, date, message)
+	own := keyed(t.timer, id).in(ctx)
+	ctx.warnOfEmptyID(own.receiver, id)
+	own.at(ctx, id, date, message)
 }
 
 // Cancel cancels the message to the address with that id. One that is due already can still arrive.

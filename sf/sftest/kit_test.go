@@ -53,12 +53,13 @@ func Example() {
 // A fakeTest keeps its failures.
 type fakeTest struct {
 	failures []string
+	log      string
 	cleanup  func()
 }
 
-func (*fakeTest) Helper()                  {}
-func (*fakeTest) Logf(string, ...any)      {}
-func (f *fakeTest) Cleanup(cleanup func()) { f.cleanup = cleanup }
+func (*fakeTest) Helper()                      {}
+func (f *fakeTest) Logf(text string, a ...any) { f.log += fmt.Sprintf(text, a...) }
+func (f *fakeTest) Cleanup(cleanup func())     { f.cleanup = cleanup }
 func (f *fakeTest) Errorf(text string, a ...any) {
 	f.failures = append(f.failures, fmt.Sprintf(text, a...))
 }
@@ -108,6 +109,24 @@ func TestMistakesFailTheTestByName(t *testing.T) {
 	} {
 		if failures := failuresOf(app, test); !slices.ContainsFunc(failures, func(f string) bool { return strings.Contains(f, text) }) {
 			t.Errorf("no failure says %q: %q", text, failures)
+		}
+	}
+}
+
+type Relay struct{ Next sf.To[Till, Order] }
+
+func (r *Relay) Pass(ctx *sf.Context, id string) error {
+	r.Next.Send(ctx, id, Order{})
+	return nil
+}
+
+func TestAMessageToTheEmptyIDGetsOneWarning(t *testing.T) {
+	f := &fakeTest{}
+	k := sftest.New(f, sf.New("shop", sf.Func("relay", Relay{}, sf.In[string]{Topic: "ids"}), sf.Func("till", Till{}, sf.From[float64]{})))
+	for i, id := range []string{"ada", "", ""} {
+		k.Produce("ids", "main", id)
+		if strings.Count(f.log, "the empty id") != min(i, 1) {
+			t.Errorf("after message %d, the log is %q", i+1, f.log)
 		}
 	}
 }
