@@ -175,7 +175,10 @@ func TestAMessageThatLooksLikeAnOutageHoldsTimersForABoundedTime(t *testing.T) {
 			}
 			time.Sleep(2 * timersWait)
 			s.putFor("A", "order")
-			time.Sleep(toPay + 10*time.Second) // The crashes delay all calls.
+			time.Sleep(toPay + 10*time.Second)
+			if poison == "crash" { // The server is down most of the time, so any call may need many attempts.
+				time.Sleep(3 * time.Minute)
+			}
 			s.expect("A", "1:order", "2:due")
 		})
 	}
