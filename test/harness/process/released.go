@@ -12,6 +12,10 @@ import (
 	"testing"
 )
 
+// Previous is the commit of the last release, 0.9.0. Its workers share a group with today's, and the
+// programs of its manual keep working. The data of all releases is in test/stored.
+const Previous = "aa4b2225"
+
 // The versions that users run: their workers go on beside later ones, and later ones read all that they have stored.
 const (
 	FirstRelease   = "093cce5"  // 0.1.0
