@@ -69,7 +69,7 @@ def adapt_page(page: Path, source_url: str) -> str:
     parts = CODE_BLOCK.split(NOT_ON_SITE.sub("", page.read_text(encoding="utf-8")))
     text = "".join(part if i % 2 else adapt_prose(page, part, source_url) for i, part in enumerate(parts))
     text = tabs.adapt(text)
-    return NOT_SEARCHED + text if text.startswith(("# This page has moved", "# Changelog\n")) else text
+    return NOT_SEARCHED + text if text.startswith("# Changelog\n") else text
 
 
 def menu(index: str, go_pages: list[str]) -> list[object]:

@@ -125,11 +125,7 @@ func TestPagesThatCodeNamesExist(t *testing.T) {
 		}
 		for _, at := range pageName.FindAllIndex(text, -1) {
 			name := string(text[at[0]:at[1]])
-			why := broken(top, name)
-			if why == "" && isPointer(name) {
-				why = "the page has moved"
-			}
-			if why != "" {
+			if why := broken(top, name); why != "" {
 				t.Errorf("%s:%d names %s: %s", file, lineOf(string(text), at[0]), name, why)
 			}
 		}
