@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/plainjson"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/lenient"
 	"github.com/statefun-kafka/statefun-kafka/statefun/internal/declared"
-	"github.com/statefun-kafka/statefun-kafka/statefun/internal/lenient"
 )
 
 // A Codec turns values of a Go type into bytes and back. Append appends the encoding of a value to dst. Decode

@@ -6,9 +6,9 @@ import (
 	"reflect"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
-	"github.com/statefun-kafka/statefun-kafka/statefun/internal/jsontype"
-	"github.com/statefun-kafka/statefun-kafka/statefun/internal/lenient"
-	"github.com/statefun-kafka/statefun-kafka/statefun/internal/roundtrip"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/jsontype"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/lenient"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/roundtrip"
 )
 
 // This file has what package sf needs of this package, and no other program should depend on.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
-	"github.com/statefun-kafka/statefun-kafka/statefun/internal/lenient"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/lenient"
 )
 
 // This file lets package sf refuse JSON that lacks a field. Programs of this package are older than

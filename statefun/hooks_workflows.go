@@ -4,8 +4,8 @@ import (
 	"errors"
 	"io"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/attempt"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
+	"github.com/statefun-kafka/statefun-kafka/internal/steps"
 )
 
 // This file has what the engine of workflows needs of this package.
@@ -13,12 +13,12 @@ import (
 // A stepsMark tells a Handler of the steps of a workflow, in the way of a batchMark.
 type stepsMark struct {
 	State
-	steps []*attempt.Step
+	steps []*steps.Step
 }
 
 func init() {
-	attempt.Of = func(handler any) *attempt.Server { return handler.(*Handler).attempts }
-	sdkhooks.StepsAsState = func(steps []*attempt.Step) any { return stepsMark{Value[bool]("steps"), steps} }
+	steps.Of = func(handler any) *steps.Server { return handler.(*Handler).attempts }
+	sdkhooks.StepsAsState = func(all []*steps.Step) any { return stepsMark{Value[bool]("steps"), all} }
 	sdkhooks.Session = session
 }
 
@@ -32,10 +32,10 @@ func session(context any) (shared *io.Closer, isLast bool) {
 }
 
 // addSteps lets the Handler serve the attempts of steps.
-func (h *Handler) addSteps(steps []*attempt.Step) (err error) {
-	for _, s := range steps {
+func (h *Handler) addSteps(all []*steps.Step) (err error) {
+	for _, s := range all {
 		if h.attempts == nil {
-			h.attempts = &attempt.Server{Logger: h.logger}
+			h.attempts = &steps.Server{Logger: h.logger}
 		}
 		err = errors.Join(err, h.attempts.Add(s))
 	}

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/jsontype"
 	"github.com/statefun-kafka/statefun-kafka/statefun/internal/declared"
-	"github.com/statefun-kafka/statefun-kafka/statefun/internal/jsontype"
 )
 
 // This file warns of mistakes with which a program runs, but gives wrong results. They are no

@@ -9,7 +9,7 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/statefun/internal/roundtrip"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/roundtrip"
 )
 
 // Windows describes a function that adds up the messages of each instance by their times. M is the

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"reflect"
 
-	"github.com/statefun-kafka/statefun-kafka/statefun/internal/roundtrip"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/roundtrip"
 )
 
 // heldWindows stay decoded from one message of a batch to the next, so that a large value is read

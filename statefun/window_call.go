@@ -9,8 +9,8 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
-	"github.com/statefun-kafka/statefun-kafka/statefun/internal/lenient"
-	"github.com/statefun-kafka/statefun-kafka/statefun/internal/roundtrip"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/lenient"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/roundtrip"
 )
 
 // A windowFunction handles the messages and the timers of Windows whose settings are complete.

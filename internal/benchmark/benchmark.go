@@ -24,7 +24,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/attempt"
+	"github.com/statefun-kafka/statefun-kafka/internal/steps"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -51,7 +51,7 @@ type Config struct {
 	Log  *slog.Logger
 	// These are those of worker.Config.
 	Functions     invoker.Function
-	Steps         *attempt.Server
+	Steps         *steps.Server
 	ClientOptions []kgo.Opt
 	Dial          func(ctx context.Context, network, address string) (net.Conn, error)
 }

@@ -3,8 +3,8 @@ package cli
 import (
 	"context"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/attempt"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/modulehooks"
+	"github.com/statefun-kafka/statefun-kafka/internal/steps"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -18,7 +18,7 @@ type BuiltIn struct {
 	// Adapt changes or refuses a module after each read. It may be nil.
 	Adapt func(*module.Module) error
 	// Open makes the functions and their steps ready for calls in this process. The caller calls closeAll after the worker has ended.
-	Open func(ctx context.Context) (functions func(traced bool) invoker.Function, steps *attempt.Server, closeAll func() error, err error)
+	Open func(ctx context.Context) (functions func(traced bool) invoker.Function, server *steps.Server, closeAll func() error, err error)
 }
 
 // HasModule reports whether the flags name a module, or the program has one built in.

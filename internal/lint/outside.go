@@ -98,7 +98,7 @@ var starts = map[string]int{
 	"internal/state":              3, // the background flush, the refill of a filter, and the timer of a deferred compaction; Close waits for each that runs
 	"internal/worker/outbox":      2, // a callback, which its lane does not wait for beyond its context; the timer that says that a target is silent
 	"internal/worker/httpout":     4, // what decides, an attempt of a request and its stop, for which Service.Close waits; the time-out of a step
-	"internal/protocol/attempt":   3, // an attempt, over HTTP or in process, which Server.Drain waits for; the timer that finds it stuck
+	"internal/steps":              3, // an attempt, over HTTP or in process, which Server.Drain waits for; the timer that finds it stuck
 	"internal/worker/httpin":      5, // each listener and its end, which Service.Wait waits for; timers for late answers and, until its answer, for a hop
 	"internal/worker/reading":     1, // the program's routes, which may end their goroutine
 	"internal/worker/deadletter":  1, // the same for a letter that is decoded again, which its request waits for

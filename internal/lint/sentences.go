@@ -27,13 +27,13 @@ var textReaders = map[string]string{
 	"internal/kafka/schemas/protobuf_write.go":   "errors of the library for Protobuf",
 	"internal/kafka/topics/fit.go":               "why brokers refuse a topic",
 	"internal/login/refusal.go":                  "alerts of package tls, which have no type",
-	"internal/protocol/attempt/report.go":        "answers of Envoy",
+	"internal/steps/report.go":                   "answers of Envoy",
 	"internal/protocol/workflow/status.go":       "the answers of Python servers, also of released ones, to a run of newer code",
 	"internal/state/damage.go":                   "an error of Pebble, which has no type",
 	"internal/worker/httpout/retry.go":           "answers of services",
 	"internal/worker/httpout/throttle.go":        "answers of services",
 	"sf/internal/runs/guard.go":                  "the panic of the Go runtime over a nil pointer, which has no type of its own",
-	"statefun/internal/lenient/time.go":          "durations as Python prints them",
+	"internal/sdkjson/lenient/time.go":           "durations as Python prints them",
 
 	// These look for a name or a mark that has a space in it, whatever sentence is around it.
 	"internal/admin/adminapi/workers.go":          "the end of a key of the module",

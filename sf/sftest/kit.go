@@ -61,7 +61,7 @@ type Kit struct {
 	count    int // of the messages that need an id
 
 	schedules []*schedule
-	steps     steps
+	steps     stepRunner
 	isDown    bool
 	visit     func(ctx, function any) error // see Visit
 

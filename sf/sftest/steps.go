@@ -9,18 +9,18 @@ import (
 	"slices"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/attempt"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
 	wire "github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
+	"github.com/statefun-kafka/statefun-kafka/internal/steps"
 	"github.com/statefun-kafka/statefun-kafka/sf/internal/plan"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
 // This file makes the attempts of steps, as a worker and a server do together.
 
-// steps is what the kit knows of the steps of workflows.
-type steps struct {
-	server   *attempt.Server
+// stepRunner is what the kit knows of the steps of workflows.
+type stepRunner struct {
+	server   *steps.Server
 	mocks    map[string]any
 	held     map[string]int
 	attempts []*pendingAttempt
@@ -28,7 +28,7 @@ type steps struct {
 
 // A pendingAttempt is a request for a step that has no answer yet.
 type pendingAttempt struct {
-	attempt.Request
+	steps.Request
 	run  protocol.Address
 	body []byte
 	// isWithdrawable says that the worker drops the request if its run fails before the attempt begins.
@@ -96,7 +96,7 @@ func (k *Kit) openSteps() error {
 	if err != nil {
 		return err
 	}
-	k.steps.server = attempt.Of(handler)
+	k.steps.server = steps.Of(handler)
 	if k.steps.mocks == nil {
 		k.steps.mocks, k.steps.held = map[string]any{}, map[string]int{}
 	}

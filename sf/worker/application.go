@@ -10,7 +10,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/cli"
 	"github.com/statefun-kafka/statefun-kafka/internal/gofunctions"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/attempt"
+	"github.com/statefun-kafka/statefun-kafka/internal/steps"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/sf/internal/plan"
@@ -52,7 +52,7 @@ func (a *application) adapt(cmd *cobra.Command, from *sources) {
 	cli.AddHostPort(cmd.Flags(), &a.at.Web, "web-addr", a.at.Web, "address at which the worker serves web clients, if the application has any")
 }
 
-func (a *application) open(ctx context.Context) (functions func(traced bool) invoker.Function, steps *attempt.Server, closeAll func() error, err error) {
+func (a *application) open(ctx context.Context) (functions func(traced bool) invoker.Function, server *steps.Server, closeAll func() error, err error) {
 	h, err := a.plan.Handler()
 	if err != nil {
 		return nil, nil, nil, err
@@ -62,12 +62,12 @@ func (a *application) open(ctx context.Context) (functions func(traced bool) inv
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	steps = attempt.Of(h)
+	server = steps.Of(h)
 	closeAll = func() error {
-		steps.Close() // first, because an attempt that has outlasted the drain still uses the dependencies
+		server.Close() // first, because an attempt that has outlasted the drain still uses the dependencies
 		return closeDependencies()
 	}
-	return func(traced bool) invoker.Function { return gofunctions.Invoker(h, traced) }, steps, closeAll, nil
+	return func(traced bool) invoker.Function { return gofunctions.Invoker(h, traced) }, server, closeAll, nil
 }
 
 // endpoint returns that of the generated module. An override cannot remove it.

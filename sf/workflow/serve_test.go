@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/attempt"
 	wire "github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
+	"github.com/statefun-kafka/statefun-kafka/internal/steps"
 )
 
 func TestTheHandlerServesStepsAndSaysWhenARunDoesNotFit(t *testing.T) {
@@ -18,11 +18,11 @@ func TestTheHandlerServesStepsAndSaysWhenARunDoesNotFit(t *testing.T) {
 	defer closeAll()
 	post := func(body []byte) *httptest.ResponseRecorder {
 		request, answer := httptest.NewRequest(http.MethodPost, "/", bytes.NewReader(body)), httptest.NewRecorder()
-		if bytes.HasPrefix(body, []byte(attempt.RequestPrefix)) {
+		if bytes.HasPrefix(body, []byte(steps.RequestPrefix)) {
 			request.Header.Set("Content-Type", "application/json") // as a worker's egress does
 		}
 		h.ServeHTTP(answer, request)
-		equal(t, answer.Header().Get(attempt.Header), "1")
+		equal(t, answer.Header().Get(steps.Header), "1")
 		return answer
 	}
 	report := post([]byte(`{"step":"charge","key":"k","attempt":1,"tag":"t","arguments":{"order":"o-1","cents":5}}`))

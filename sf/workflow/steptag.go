@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/attempt"
 	wire "github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
+	"github.com/statefun-kafka/statefun-kafka/internal/steps"
 	"github.com/statefun-kafka/statefun-kafka/sf/internal/plan"
 	"github.com/statefun-kafka/statefun-kafka/sf/internal/runs"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
@@ -73,7 +73,7 @@ func (d *declaration) caller(f *stepFunction) func(context.Context, reflect.Valu
 func (d *declaration) readStepTag(field, tag string) *runs.Step {
 	options := strings.Split(tag, ",")
 	s := &runs.Step{
-		Step:     attempt.Step{Namespace: d.App().Name, Name: options[0], Timeout: 10 * time.Minute, Concurrent: 100, Losses: 5},
+		Step:     steps.Step{Namespace: d.App().Name, Name: options[0], Timeout: 10 * time.Minute, Concurrent: 100, Losses: 5},
 		Attempts: 3, Pause: time.Second,
 	}
 	numbers := map[string]*int{"attempts": &s.Attempts, "concurrent": &s.Concurrent, "losses": &s.Losses}

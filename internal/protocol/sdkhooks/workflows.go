@@ -3,7 +3,7 @@ package sdkhooks
 import (
 	"io"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/attempt"
+	"github.com/statefun-kafka/statefun-kafka/internal/steps"
 )
 
 // The hooks of package statefun for the engine of workflows.
@@ -12,7 +12,7 @@ var (
 	// last one. What is in that place is closed when the call ends, however it ends.
 	Session func(ctx any) (shared *io.Closer, isLast bool)
 	// StepsAsState returns a statefun.State by which a function tells its Handler of steps to serve.
-	StepsAsState func(steps []*attempt.Step) any
+	StepsAsState func(all []*steps.Step) any
 )
 
 // Redeploy is a hook of package statefuntest. It gives a harness other functions, which are a

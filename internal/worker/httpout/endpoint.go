@@ -11,8 +11,8 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/login"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/attempt"
 	"github.com/statefun-kafka/statefun-kafka/internal/redact"
+	"github.com/statefun-kafka/statefun-kafka/internal/steps"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -75,12 +75,12 @@ func (s *Service) endpointClient(e module.HTTPEgress, endpoint *module.Endpoint)
 
 // inProcessClient hands the attempts of a step to the program that runs the worker. The exchange is the
 // one of HTTP without a connection, so drains, stops and metrics are the same in both forms.
-func inProcessClient(e module.HTTPEgress, steps *attempt.Server) (*client, error) {
-	if steps == nil {
+func inProcessClient(e module.HTTPEgress, server *steps.Server) (*client, error) {
+	if server == nil {
 		return nil, fmt.Errorf("functions %s are called in this program, which has no steps", e.Functions)
 	}
 	e.URL = "http://in-process/"
-	return &client{egress: &e, streaming: &invoker.Streaming{}, inProcess: steps}, nil
+	return &client{egress: &e, streaming: &invoker.Streaming{}, inProcess: server}, nil
 }
 
 // do makes one attempt. With status 421 the endpoint says that it has done nothing, because the request is meant for another version.

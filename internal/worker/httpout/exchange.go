@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/attempt"
+	"github.com/statefun-kafka/statefun-kafka/internal/steps"
 )
 
 // This file has the worker's side of the exchange for one attempt of a step. The worker asks with the
@@ -26,11 +26,11 @@ import (
 
 const (
 	// headerAttempt asks for streaming in a request, and offers it in an answer.
-	headerAttempt = attempt.Header
+	headerAttempt = steps.Header
 	// headerStarted has options such as "within=640000, cancellable". Within is in milliseconds.
-	headerStarted = attempt.StartedHeader
+	headerStarted = steps.StartedHeader
 	// attemptPrefix begins the body of each request for an attempt.
-	attemptPrefix = attempt.RequestPrefix
+	attemptPrefix = steps.RequestPrefix
 	// longAttempt is how long an attempt must take to show whether a gateway holds answers back.
 	longAttempt = 3 * time.Second
 )

@@ -10,22 +10,22 @@ import (
 	"testing"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/attempt"
+	"github.com/statefun-kafka/statefun-kafka/internal/steps"
 )
 
 // Nothing can stop a goroutine that ignores its context, so the operator has to learn of it.
 func TestGoroutinesThatAreStuckInAllPlacesOfAStepAreATrouble(t *testing.T) {
-	steps := &attempt.Server{Logger: func() *slog.Logger { return slog.New(slog.DiscardHandler) }}
+	stepServer := &steps.Server{Logger: func() *slog.Logger { return slog.New(slog.DiscardHandler) }}
 	withStep(t, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
-		steps.Serve(w, r, body)
+		stepServer.Serve(w, r, body)
 	}, func(l *stepLab) {
 		socket := make(chan struct{})
 		defer close(socket)
-		hang := func(context.Context) attempt.Report { <-socket; return attempt.Report{} }
-		steps.Add(&attempt.Step{
+		hang := func(context.Context) steps.Report { <-socket; return steps.Report{} }
+		stepServer.Add(&steps.Step{
 			Name: "charge", Timeout: time.Second, Concurrent: 3,
-			Bind: func(*attempt.Request) (func(context.Context) attempt.Report, error) { return hang, nil },
+			Bind: func(*steps.Request) (func(context.Context) steps.Report, error) { return hang, nil },
 		})
 		for i := range 6 {
 			l.send(fmt.Sprint(i), fmt.Sprintf(`{"json":{"step":"charge","key":"k%d"}}`, i))

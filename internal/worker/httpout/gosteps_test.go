@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/attempt"
+	"github.com/statefun-kafka/statefun-kafka/internal/steps"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -18,28 +18,28 @@ import (
 // withGoStep runs a test against the server of the Go SDK, behind HTTP and in the worker's process.
 // The step takes an hour, or a minute to clean up after its context has ended.
 func withGoStep(t *testing.T, test func(*stepLab)) {
-	charge := func(ctx context.Context) attempt.Report {
+	charge := func(ctx context.Context) steps.Report {
 		select {
 		case <-time.After(time.Hour):
-			return attempt.Report{Value: []byte(`"paid"`)}
+			return steps.Report{Value: []byte(`"paid"`)}
 		case <-ctx.Done():
 			time.Sleep(time.Minute)
-			return attempt.Report{Error: ctx.Err().Error()}
+			return steps.Report{Error: ctx.Err().Error()}
 		}
 	}
 	for _, isInProcess := range []bool{false, true} {
-		steps := &attempt.Server{Logger: func() *slog.Logger { return slog.New(slog.DiscardHandler) }}
+		stepServer := &steps.Server{Logger: func() *slog.Logger { return slog.New(slog.DiscardHandler) }}
 		withStep(t, func(w http.ResponseWriter, r *http.Request) {
 			body, _ := io.ReadAll(r.Body)
-			steps.Serve(w, r, body)
+			stepServer.Serve(w, r, body)
 		}, func(l *stepLab) {
-			steps.Add(&attempt.Step{
+			stepServer.Add(&steps.Step{
 				Name: "charge", Timeout: 2 * time.Hour, Concurrent: 100, Cancellable: true,
-				Bind: func(*attempt.Request) (func(context.Context) attempt.Report, error) { return charge, nil },
+				Bind: func(*steps.Request) (func(context.Context) steps.Report, error) { return charge, nil },
 			})
 			if isInProcess {
 				e := l.service.Egress
-				e.Endpoint, l.service.Steps = &module.Endpoint{Transport: module.Transport{Kind: module.TransportInProcess}}, steps
+				e.Endpoint, l.service.Steps = &module.Endpoint{Transport: module.Transport{Kind: module.TransportInProcess}}, stepServer
 				route, err := l.service.NewRoute(&e, nil)
 				if err != nil {
 					t.Fatal(err)

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/attempt"
+	"github.com/statefun-kafka/statefun-kafka/internal/steps"
 )
 
 // A connection that breaks before the head proves that an attempt has not started only if the way from
@@ -22,10 +22,10 @@ import (
 const (
 	// probeRequest asks for the declarations, which does no harm at a server of any version. With the
 	// header Statefun-Attempt, a server that knows probes sends a head, and ends its answer after probePause.
-	probeRequest = attempt.ProbeRequest
+	probeRequest = steps.ProbeRequest
 	// probeStarted is the value of Statefun-Started in that head.
-	probeStarted = attempt.ProbeStarted
-	probePause   = attempt.ProbePause
+	probeStarted = steps.ProbeStarted
+	probePause   = steps.ProbePause
 	// probeBytes is how much of an answer is read, so that the attempt can use the same connection.
 	probeBytes = 1 << 20
 )

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/attempt"
 	wire "github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
+	"github.com/statefun-kafka/statefun-kafka/internal/steps"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
@@ -34,7 +34,7 @@ func (a *address) takeAnswer(m statefun.Message) error {
 	if o == nil || o.step == nil || o.Due != 0 {
 		return err
 	}
-	r, e, report := a.run, a.j.change(o.entry), attempt.ReportIn(answer.Status, answer.Error, answer.Text, answer.Bytes)
+	r, e, report := a.run, a.j.change(o.entry), steps.ReportIn(answer.Status, answer.Error, answer.Text, answer.Bytes)
 	e.Took = report.Took
 	if report.Value != nil {
 		return a.finishInOrder(o, &packed{Type: wire.BareType, Value: compact(report.Value)})
@@ -109,7 +109,7 @@ func (a *address) endAttempts() error {
 func (a *address) stop(o *Op) {
 	o.isStopped = true
 	key := a.j.key(o.entry)
-	request := statefun.RequestType.Of(statefun.Request{JSON: attempt.Stop{Key: key, Tag: a.j.tag(o.entry)}, Key: key, Tag: ""})
+	request := statefun.RequestType.Of(statefun.Request{JSON: steps.Stop{Key: key, Tag: a.j.tag(o.entry)}, Key: key, Tag: ""})
 	a.ctx.Egress(statefun.TypeName(o.step.Egress()), request.WithHeaders(statefun.Header{Key: wire.StopHeader, Value: []byte("1")}))
 }
 

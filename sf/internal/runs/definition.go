@@ -15,9 +15,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/attempt"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
 	wire "github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
+	"github.com/statefun-kafka/statefun-kafka/internal/steps"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
@@ -58,12 +58,12 @@ type Version struct {
 // Function returns the workflow for the SDK, whose Handler then also serves the steps.
 func (w *Workflow) Function() statefun.Function {
 	w.specs = newSpecs(w.Keep, w.KeepFailed)
-	var steps []*attempt.Step
+	var served []*steps.Step
 	for _, s := range w.Steps {
 		s.Bind = s.bind
-		steps = append(steps, &s.Step)
+		served = append(served, &s.Step)
 	}
-	states := []statefun.State{w.specs.history, sdkhooks.StepsAsState(steps).(statefun.State)}
+	states := []statefun.State{w.specs.history, sdkhooks.StepsAsState(served).(statefun.State)}
 	for _, spec := range w.specs.alwaysRead() {
 		states = append(states, spec)
 	}

@@ -16,8 +16,8 @@ import (
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/attempt"
 	wire "github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
+	"github.com/statefun-kafka/statefun-kafka/internal/steps"
 	"github.com/statefun-kafka/statefun-kafka/sf/workflow"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
@@ -308,9 +308,9 @@ func (w *world) attempt(p *pending) {
 	if w.outcome = nil; w.isUnlucky() || p.task.failures > 0 && w.oneIn(2) {
 		w.outcome = []error{errPlain, errPlain, errPlain, errDeclined, errBusy}[w.IntN(5)]
 	}
-	request, answer, value, err := decoded[attempt.Request](p.body), statefun.Answer{Error: "ended"}, "", errPlain
+	request, answer, value, err := decoded[steps.Request](p.body), statefun.Answer{Error: "ended"}, "", errPlain
 	if !w.count("withdrawn attempts", p.task.wasStopped && w.oneIn(2)) {
-		report := must(attempt.Of(w.anyServer(false).Handler).Run(w.t.Context(), p.body))
+		report := must(steps.Of(w.anyServer(false).Handler).Run(w.t.Context(), p.body))
 		report.Took = 0
 		if answer, err = (statefun.Answer{Status: http.StatusOK, Bytes: must(json.Marshal(report))}), w.outcome; err == nil {
 			value = w.bank[request.Key].receipt

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/attempt"
 	wire "github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
+	"github.com/statefun-kafka/statefun-kafka/internal/steps"
 	"github.com/statefun-kafka/statefun-kafka/sf/internal/runs"
 	"github.com/statefun-kafka/statefun-kafka/sf/workflow"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
@@ -152,7 +152,7 @@ func (w *world) takeEgress(s *site, e protocol.EgressMessage) {
 		return
 	}
 	body := decoded[struct{ JSON json.RawMessage }](m.Bytes()).JSON
-	request := decoded[attempt.Request](body)
+	request := decoded[steps.Request](body)
 	if header(wire.StopHeader) != "" {
 		w.expected(s, "stop", w.bank[request.Key].request)
 		return

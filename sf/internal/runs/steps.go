@@ -9,15 +9,15 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/attempt"
 	wire "github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
+	"github.com/statefun-kafka/statefun-kafka/internal/steps"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
 // A Step is a function that acts on the outside world. Each of its attempts is a request to the
 // application's own server, because only requests wait for the commit.
 type Step struct {
-	attempt.Step
+	steps.Step
 	// In and Out are JSON. Out is nil for a function that returns only an error.
 	In, Out             *Type
 	Attempts            int
@@ -59,7 +59,7 @@ func (s *Scope) Start(use *StepUse, share string, in reflect.Value) *Op {
 	}
 	o.send = func(ctx *statefun.Context) {
 		key, tag := r.j.key(o.entry), r.j.tag(o.entry)
-		body := attempt.Request{Step: o.step.Name, Key: key, Attempt: o.Failures + 1, Tag: tag, Arguments: arguments}
+		body := steps.Request{Step: o.step.Name, Key: key, Attempt: o.Failures + 1, Tag: tag, Arguments: arguments}
 		request := statefun.RequestType.Of(statefun.Request{JSON: body, Key: key, Tag: tag, Share: share})
 		if !s.isShielded && !s.undoes { // The worker withdraws the request if the run fails before the attempt begins.
 			request = request.WithHeaders(statefun.Header{Key: wire.RunHeader, Value: fmt.Appendf(nil, "%s.%d", r.j.Run, r.j.Epoch)})
@@ -77,27 +77,27 @@ func Key(ctx context.Context) string {
 	return key
 }
 
-func (s *Step) bind(request *attempt.Request) (func(context.Context) attempt.Report, error) {
+func (s *Step) bind(request *steps.Request) (func(context.Context) steps.Report, error) {
 	in, err := s.In.read(request.Arguments)
-	return func(ctx context.Context) attempt.Report {
+	return func(ctx context.Context) steps.Report {
 		out, err := s.Do(context.WithValue(ctx, keyOfStep{}, request.Key), in)
 		return s.reportOf(request, out, err)
 	}, err
 }
 
-func (s *Step) reportOf(request *attempt.Request, out reflect.Value, err error) attempt.Report {
+func (s *Step) reportOf(request *steps.Request, out reflect.Value, err error) steps.Report {
 	busy, isBusy := errors.AsType[*statefun.BusyError](err)
 	_, isFinal := errors.AsType[*Error](err)
 	_, isInvalid := errors.AsType[*statefun.InvalidMessageError](err)
 	switch {
 	case isBusy:
-		return attempt.Busy(err.Error(), busy.After)
+		return steps.Busy(err.Error(), busy.After)
 	case isFinal || isInvalid:
-		return attempt.Report{Error: err.Error(), Failure: flatten(err).pack("").Value, Final: true}
+		return steps.Report{Error: err.Error(), Failure: flatten(err).pack("").Value, Final: true}
 	case err != nil:
-		return attempt.Report{Error: cmp.Or(err.Error(), "an error without a text")}
+		return steps.Report{Error: cmp.Or(err.Error(), "an error without a text")}
 	case s.Out == nil:
-		return attempt.Report{Value: []byte("null")}
+		return steps.Report{Value: []byte("null")}
 	}
 	value, err := s.Out.Encode(out)
 	if err == nil && len(value) > wire.ResultBytes {
@@ -105,9 +105,9 @@ func (s *Step) reportOf(request *attempt.Request, out reflect.Value, err error) 
 	}
 	if err != nil { // Each further attempt would be paid for in vain.
 		reason := fmt.Sprintf(wire.ReasonStepFailed+"its result cannot be stored: %v", s.Name, request.Attempt, err)
-		return attempt.Report{Error: reason, Failure: (&Error{codes: errUnstored.codes, reason: reason}).pack("").Value, Final: true}
+		return steps.Report{Error: reason, Failure: (&Error{codes: errUnstored.codes, reason: reason}).pack("").Value, Final: true}
 	}
-	return attempt.Report{Value: value}
+	return steps.Report{Value: value}
 }
 
 // pauseAfter returns the time before the next attempt, which doubles with each failure.

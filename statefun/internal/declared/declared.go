@@ -10,7 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/statefun-kafka/statefun-kafka/statefun/internal/jsontype"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/jsontype"
 )
 
 // WarnTo makes a *statefun.Handler give its warnings to a function, and not to its log. It gives

@@ -16,8 +16,8 @@ import (
 	"unicode/utf8"
 	"unsafe"
 
-	"github.com/statefun-kafka/statefun-kafka/statefun/internal/jsontype"
-	"github.com/statefun-kafka/statefun-kafka/statefun/internal/lenient"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/jsontype"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/lenient"
 )
 
 // A Plan says how values of one type are settled.

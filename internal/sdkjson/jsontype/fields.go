@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/statefun-kafka/statefun-kafka/statefun/internal/lenient"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/lenient"
 )
 
 func (c *checker) checkStruct(t reflect.Type, at place) {

@@ -1,9 +1,9 @@
-// Package attempt runs the attempts of the steps of workflows in Go, for a worker that asks over HTTP
+// Package steps runs the attempts of the steps of workflows in Go, for a worker that asks over HTTP
 // or in its own process.
 //
 // An attempt is a request of an HTTP egress, because only requests wait for the commit. The worker's
 // side of the exchange is in internal/worker/httpout/exchange.go.
-package attempt
+package steps
 
 import (
 	"cmp"
