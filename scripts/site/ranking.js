@@ -110,7 +110,6 @@ const rank = (() => {
     const place = placeOfQuery(section);
     return [
       section.part === "contributors",
-      section.part === "history",
       place,
       place === ELSEWHERE ? -score(section) : 0,
       PARTS.indexOf(section.part),

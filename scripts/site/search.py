@@ -19,8 +19,6 @@ def part_of(location: str) -> str:
         return "contributors"
     if location.startswith(("start/", "write/", "operate/", "change/", "examples.html")):
         return "guide"
-    if location.startswith("releases/older.html"):
-        return "history"
     return "api" if location.startswith("api/") else "reference"
 
 

@@ -32,9 +32,9 @@ func TestThePartsOfTheManualStayWithinTheirBudgets(t *testing.T) {
 		budget         int
 	}{
 		{"the tables of commands, keys and problems", "docs/*/commands.md docs/*/module.md docs/*/metrics.md docs/*/doctor.md docs/*/problems.md", 27_400},
+		{"the pages on upgrades and old data", upgradePage + " " + journalsPage, 2_300},
 		{"the other pages of the reference", "docs/reference/*.md", 56_600},
 		{"the contract for SDKs", "docs/internals/sdk.md docs/internals/many-calls.md", 6_650},
-		{"the notes on older releases", "docs/releases/*.md", 7_900},
 		{"the details behind the reference", detailPages, 12_950},
 		{"the pages for contributors", "CONTRIBUTING.md docs/internals/*.md", 12_200},
 		{"the guides", "docs/*.md", 52_000},

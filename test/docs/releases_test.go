@@ -6,10 +6,13 @@ import (
 	"testing"
 )
 
-const compatibilityPage = "docs/releases/compatibility.md"
+const (
+	upgradePage  = "docs/operate/upgrade.md"
+	journalsPage = "docs/reference/journal-formats.md"
+)
 
 // The other pages say what holds today, so that a new user reads nothing about old releases.
-func TestOnlyThePagesOnReleasesNameOldReleases(t *testing.T) {
+func TestOnlyThePagesOnUpgradesNameOldReleases(t *testing.T) {
 	t.Parallel()
 	var names []string
 	for _, row := range regexp.MustCompile("(?m)^\\| \\[?([\\d.]+)[^|]*\\| `(\\w+)` ").FindAllStringSubmatch(find(t, "CHANGELOG.md").prose, -1) {
@@ -17,15 +20,15 @@ func TestOnlyThePagesOnReleasesNameOldReleases(t *testing.T) {
 	}
 	// Neither an IP address nor another project's 0.2.0-alpha is a release.
 	release := regexp.MustCompile(`[^\d.](` + strings.Join(names, "|") + `)[^\d-]`)
-	if len(names) == 0 || !release.MatchString(find(t, compatibilityPage).prose) {
-		t.Fatalf("%s names none of the releases %q", compatibilityPage, names)
+	if len(names) == 0 || !release.MatchString(find(t, upgradePage).prose) {
+		t.Fatalf("%s names none of the releases %q", upgradePage, names)
 	}
 	for _, p := range manual(t) {
-		if p.path == "CHANGELOG.md" || strings.HasPrefix(p.path, "docs/releases/") {
+		if p.path == "CHANGELOG.md" || p.path == upgradePage || p.path == journalsPage {
 			continue
 		}
 		for _, at := range release.FindAllStringSubmatchIndex(p.prose, -1) {
-			t.Errorf("%s:%d names the release %s: move that note to %s", p.path, lineOf(p.prose, at[2]), p.prose[at[2]:at[3]], compatibilityPage)
+			t.Errorf("%s:%d names the release %s: move that note to %s", p.path, lineOf(p.prose, at[2]), p.prose[at[2]:at[3]], upgradePage)
 		}
 	}
 }
