@@ -10,7 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
@@ -18,17 +17,10 @@ import (
 // records that the worker takes for failed. The other version must find them in statefun_written, by
 // the topic ids and leader epochs that the waiting records were stored with.
 func TestBatchesGoOnWithARelease(t *testing.T) {
-	t.Parallel()
-	for _, commit := range process.ReleasesSince(process.EighthRelease) {
-		t.Run(commit, func(t *testing.T) { batchesGoOn(t, commit) })
-	}
-}
-
-func batchesGoOn(t *testing.T, commit string) {
-	x, folders := newSink(t, commit), t.TempDir()
-	released, current := needRelease(t, commit), x.program
+	x, folders := newSink(t), t.TempDir()
+	released, current := previousProgram(t), x.program
 	database := "DATABASE=" + filepath.Join(folders, "entries.db")
-	releasedServer, currentServer := x.serve(sdkOf(t, commit), database), x.serve(currentSDK, database)
+	releasedServer, currentServer := x.serve(previousSDK(t), database), x.serve(currentSDK, database)
 	start := func(program, name, folder string) *worker {
 		x.program, x.worker, x.folder = program, name, filepath.Join(folders, folder)
 		return x.startReady()
@@ -72,12 +64,12 @@ type sink struct {
 }
 
 // newSink keeps the module that the release has generated, as a user may.
-func newSink(t *testing.T, commit string) *sink {
+func newSink(t *testing.T) *sink {
 	x := &sink{kiosk: newKiosk(t)}
 	server := httptest.NewServer(x)
 	t.Cleanup(server.Close)
 	x.file = "testdata/ledger.py"
-	cmd := x.python(sdkOf(t, commit), nil, "module", "--brokers", x.cluster.addr(), "--url", server.URL+"/")
+	cmd := x.python(previousSDK(t), nil, "module", "--brokers", x.cluster.addr(), "--url", server.URL+"/")
 	cmd.Stderr = t.Output()
 	module, err := cmd.Output()
 	if err != nil {

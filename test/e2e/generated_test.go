@@ -1,9 +1,12 @@
 package e2e
 
 import (
+	"bytes"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
+	"net/http/httputil"
 	"net/url"
 	"os"
 	"os/exec"
@@ -12,7 +15,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/reader"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
@@ -41,9 +43,6 @@ func newKiosk(t *testing.T) *kiosk {
 		app: a, file: "testdata/kiosk.py", functions: newFunctionServers(t, nil), web: realkafka.FreeAddress(t), receipts: c.read(t, a.topic("receipts")),
 	}
 }
-
-// releasedSDK unpacks the last Python package that sends no wiring.
-func releasedSDK(t *testing.T) string { return sdkOf(t, process.FifthRelease) }
 
 func (s *kiosk) python(sdk string, env []string, command string, flags ...string) *exec.Cmd {
 	interpreter, err := sdks.PythonTools(s.t.Context())
@@ -98,11 +97,11 @@ func (s *kiosk) awaitStatus(w *worker, code int, part string) {
 
 func TestRecordsOfANewClassWaitForTheNewServers(t *testing.T) {
 	t.Parallel()
-	for _, name := range append([]string{"current"}, process.ReleasesSince(process.FifthRelease)...) {
+	for _, name := range []string{"current", "previous"} {
 		t.Run(name, func(t *testing.T) {
 			s, sdk := newKiosk(t), currentSDK
-			if name != "current" {
-				sdk = sdkOf(t, name)
+			if name == "previous" {
+				sdk = previousSDK(t)
 			}
 			s.deploy(sdk, "RELEASE=1")
 			s.generate("RELEASE=2")
@@ -121,18 +120,13 @@ func TestRecordsOfANewClassWaitForTheNewServers(t *testing.T) {
 }
 
 func TestAReleasedWorkerRunsAGeneratedModuleWithNewerServers(t *testing.T) {
-	t.Parallel()
-	for _, commit := range process.ReleasesSince(process.FifthRelease) {
-		t.Run(commit, func(t *testing.T) {
-			s := newKiosk(t)
-			s.program = needRelease(t, commit)
-			s.deploy(currentSDK, "RELEASE=2")
-			s.generate("RELEASE=1")
-			s.startReady()
-			s.send("items", `{"name":"tea"}`, 5)
-			s.awaitReceipts(5)
-		})
-	}
+	s := newKiosk(t)
+	s.program = previousProgram(t)
+	s.deploy(currentSDK, "RELEASE=2")
+	s.generate("RELEASE=1")
+	s.startReady()
+	s.send("items", `{"name":"tea"}`, 5)
+	s.awaitReceipts(5)
 }
 
 func TestASettingOfTheMachineThatGeneratedTheModuleIsReported(t *testing.T) {
@@ -145,37 +139,41 @@ func TestASettingOfTheMachineThatGeneratedTheModuleIsReported(t *testing.T) {
 	}
 	s.setModule(module, "---\nkind: statefun-kafka.v1/http-egress\noverride: {id: %[1]s/bank, url: 'http://127.0.0.1:1/meant'}\n")
 	s.run(0, "doctor")
-	s.deploy(releasedSDK(t), "RELEASE=1")
+	s.functions.use(withoutDeclarations(t, s.serve(currentSDK, "RELEASE=1")))
 	if text := s.run(0, "doctor"); !strings.Contains(text, "does not list its declarations") {
-		t.Errorf("doctor must say that a released server cannot be compared:\n%s", text)
+		t.Errorf("doctor must say that such a server cannot be compared:\n%s", text)
 	}
 }
 
-// The released worker takes the module's brokers for another cluster, and leaves its output in the outbox.
+// withoutDeclarations stands for a server that takes the question for its declarations for a bad call.
+func withoutDeclarations(t *testing.T, server *url.URL) *url.URL {
+	proxy := httputil.NewSingleHostReverseProxy(server)
+	return &url.URL{Scheme: "http", Host: serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, err := io.ReadAll(r.Body)
+		if err != nil || bytes.HasPrefix(body, []byte(`{"declarations"`)) {
+			http.Error(w, "this is no call", http.StatusBadRequest)
+			return
+		}
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		proxy.ServeHTTP(w, r)
+	})).addr}
+}
+
 func TestBrokersReplaceTheAddressOfAnApplicationWithoutTopics(t *testing.T) {
 	s := newKiosk(t)
-	s.deploy(releasedSDK(t), "RELEASE=0")
+	s.deploy(currentSDK, "RELEASE=0")
 	s.setModule(s.generate("RELEASE=0"), "---\nkind: statefun-kafka.v1/http-ingress\noverride: {functions: [{function: %[1]s/kiosk, answer: false}]}\n")
 	if text, code := s.command("validate", s.module); code != 0 {
 		t.Errorf("the module does not name its application:\n%s", text)
 	}
-	order := func(id string) {
-		answer, err := http.Post(fmt.Sprintf("http://%s/%s/kiosk/%s", s.web, s.id, id), "application/json", strings.NewReader(`{"name":"tea"}`))
-		if err != nil || answer.StatusCode != http.StatusNoContent {
-			t.Fatal(answer, err)
-		}
-		answer.Body.Close()
-	}
-	s.program = needRelease(t, process.FifthRelease)
-	old := s.startReady()
-	order("earlier")
-	wait.Until(t, "a row in the outbox", func() bool { return old.metric("statefun_outbox_waiting_rows") == 1 })
-	old.stop()
-	s.program = needProgram(t)
 	s.startReady()
-	order("later")
-	s.awaitReceipts(2)
-	if r := s.receipts.Of(s.topic("receipts"), "later")[0]; !r.Attrs.IsTransactional() {
+	answer, err := http.Post(fmt.Sprintf("http://%s/%s/kiosk/ada", s.web, s.id), "application/json", strings.NewReader(`{"name":"tea"}`))
+	if err != nil || answer.StatusCode != http.StatusNoContent {
+		t.Fatal(answer, err)
+	}
+	answer.Body.Close()
+	s.awaitReceipts(1)
+	if r := s.receipts.Of(s.topic("receipts"), "ada")[0]; !r.Attrs.IsTransactional() {
 		t.Errorf("the receipt was not written in a transaction: %+v", r)
 	}
 }

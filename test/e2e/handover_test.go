@@ -27,7 +27,7 @@ import (
 // the changelog.
 func TestUpgradeWithOpenRequests(t *testing.T) {
 	t.Parallel()
-	onEachRelease(t, process.ThirdRelease, func(t *testing.T, c *cluster, released string) {
+	withPreviousProgram(t, func(t *testing.T, c *cluster, released string) {
 		h := newHandovers(t, c)
 		programs := []string{h.app.program, released}
 		w := h.start(released, "worker", "first")
@@ -35,10 +35,7 @@ func TestUpgradeWithOpenRequests(t *testing.T) {
 			h.across(w, func() []*worker {
 				w.stop()
 				w = h.start(next, "worker", "first")
-				own := 4.0 // it reads its own barrier in each partition
-				if next != released {
-					own *= 3 // and, in the changelog of a release, the start row that it adds, with a second barrier
-				}
+				const own = 4 // it reads its own barrier in each partition
 				if rows := w.metric("statefun_worker_restored_rows_total"); rows > own {
 					t.Errorf("%s has restored %v rows, although its state folder is up to date", filepath.Base(next), rows)
 				}
@@ -60,7 +57,7 @@ func TestUpgradeWithOpenRequests(t *testing.T) {
 // after a kill, forth and back. The web clients wait at the worker that stays, which forwards their requests for the partitions of the other one.
 func TestUpgradeOfAGroupWithOpenRequests(t *testing.T) {
 	t.Parallel()
-	onEachRelease(t, process.ThirdRelease, func(t *testing.T, c *cluster, released string) {
+	withPreviousProgram(t, func(t *testing.T, c *cluster, released string) {
 		h := newHandovers(t, c)
 		programs, names := []string{h.app.program, released}, []string{"new", "old"}
 		first := h.start(released, "old", "old")
@@ -92,8 +89,6 @@ func (w *worker) running() float64 { return w.metric("statefun_worker_partitions
 type handovers struct {
 	*stall
 	folders string
-	current string                 // the program of this version
-	old     map[*worker]bool       // workers of the other one
 	front   atomic.Pointer[string] // the address at which web clients ask
 
 	rounds int
@@ -102,9 +97,8 @@ type handovers struct {
 }
 
 func newHandovers(t *testing.T, c *cluster) *handovers {
-	h := &handovers{stall: newStall(t, c), folders: t.TempDir(), old: map[*worker]bool{}}
-	h.current = h.app.program
-	h.app.setModule("kind: statefun-kafka.v1/application\nspec: {partitions: 4, recording: {functions: [shop/buyer]}}\n---\n", h.full, "  timeout: 10m\n")
+	h := &handovers{stall: newStall(t, c), folders: t.TempDir()}
+	h.app.setModule("kind: statefun-kafka.v1/application\nspec: {partitions: 4, recording: {functions: [shop/buyer]}}\n---\n", h.module, "  timeout: 10m\n")
 	return h
 }
 
@@ -112,21 +106,7 @@ func (h *handovers) start(program, name, folder string) *worker {
 	h.app.program, h.app.worker, h.app.folder = program, name, filepath.Join(h.folders, folder)
 	w := h.app.startReady()
 	w.awaitRecording(h.t)
-	h.old[w] = program != h.current
-	h.awaitShare(w)
 	return w
-}
-
-// awaitShare waits until a worker of 44280b3 knows its share of the service's limits. It learns it up to 100 ms after a take-over, when it
-// first sets the gauges of its partitions. Until then it makes one request at a time, and the closed till would keep it at that.
-func (h *handovers) awaitShare(w *worker) {
-	if !h.old[w] {
-		return
-	}
-	wait.Until(h.t, "the gauges of all partitions", func() bool {
-		_, metrics := w.Get("/metrics")
-		return float64(strings.Count(metrics, "\nstatefun_worker_window_records{")) == w.running()
-	})
 }
 
 // The bodies of a round's requests, which are their idempotency keys too.
@@ -162,7 +142,6 @@ func (h *handovers) across(at *worker, change func() []*worker) {
 	for _, w := range workers {
 		h.checkKeptAnswers(w)
 		h.checkCalls(w)
-		h.awaitShare(w)
 	}
 }
 

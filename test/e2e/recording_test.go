@@ -13,7 +13,6 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
-	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/reader"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
@@ -76,17 +75,16 @@ func (g *recordedGreeter) checkGreetings() {
 	checkGreetings(g.t, g.greetings, g.visits.sent, func(name string, n int) string { return fmt.Sprintf("Hello %s, visit %d", name, n) })
 }
 
-// TestRecordingBesideAReleasedVersion lets a recording worker and one of 3fec4ed take partitions from each other, and kills both. The visits that the
-// recorded calls lack must be exactly those that the released one has counted, and each such place must be known as a gap.
-func TestRecordingBesideAReleasedVersion(t *testing.T) {
+// TestRecordingBesideAWorkerThatRecordsNothing lets a worker with the new module, which records, and one with the old module take partitions
+// from each other, and kills both. The visits that the recorded calls lack must be exactly those that the old one has counted, and each such
+// place must be known as a gap.
+func TestRecordingBesideAWorkerThatRecordsNothing(t *testing.T) {
 	t.Parallel()
 	c := needBroker(t, kafka44)
-	released := needRelease(t, process.SecondRelease)
-	g := newRecordedGreeter(t, c)
-	programs, folders := map[string]string{"new": g.program, "old": released}, t.TempDir()
+	g, folders := newRecordedGreeter(t, c), t.TempDir()
 	run := func(name string) *worker {
 		g.records(name == "new")
-		g.program, g.folder, g.worker = programs[name], filepath.Join(folders, name), name
+		g.folder, g.worker = filepath.Join(folders, name), name
 		return g.startReady()
 	}
 	recorder := run("new")
@@ -95,8 +93,8 @@ func TestRecordingBesideAReleasedVersion(t *testing.T) {
 	recorder = run("new")
 	g.goesOn("after its kill")
 	old := run("old")
-	wait.Until(t, "both versions to run partitions", func() bool { return old.running() == 2 })
-	g.goesOn("by both versions")
+	wait.Until(t, "both workers to run partitions", func() bool { return old.running() == 2 })
+	g.goesOn("by both workers")
 	recorder.Kill()
 	recorder = run("new")
 	old.Kill()
@@ -140,7 +138,7 @@ func readVisits(t *testing.T, records []*kgo.Record) *visitHistory {
 			gaps[r.Partition]++
 			h.gaps = append(h.gaps, page.Before.Transaction)
 			if strings.HasPrefix(page.Before.Transaction, "new/") {
-				h.wrong = append(h.wrong, "a gap that the released version has not made")
+				h.wrong = append(h.wrong, "a gap that the old worker has not made")
 			}
 		}
 		gaps[r.Partition] = max(gaps[r.Partition], 1) // nothing is known of the time before the first page

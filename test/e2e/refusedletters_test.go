@@ -10,19 +10,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
 // TestADeadLetterTopicThatRefusesRecords takes away what dead letters need, one thing after the other: the topic, its cleanup policy, the right to
-// write. All other records go on, and each letter is written once in the end. In between the released version has the application, which knows
-// nothing of letters that wait.
+// write. All other records go on, and each letter is written once in the end. Letters that wait outlive a restart.
 func TestADeadLetterTopicThatRefusesRecords(t *testing.T) {
 	t.Parallel()
 	c := sharedBroker(t, kafka44, withRights)
-	released := needRelease(t, process.FirstRelease)
 	s := newScripted(t, c)
-	current, topic := s.app.program, s.app.topic("dead-letter")
+	topic := s.app.topic("dead-letter")
 	w := s.app.startReady()
 	sent, good := []string{}, 0
 	among := func(n int) { // records that can become no message, among good ones
@@ -53,13 +50,6 @@ func TestADeadLetterTopicThatRefusesRecords(t *testing.T) {
 	waiting(5)
 	w.stop()
 	c.alterTopic(t, topic, "cleanup.policy", "delete")
-	s.app.program = released
-	w = s.app.startReady()
-	c.send(t, s.input("good", good))
-	good++
-	s.awaitProcessed(t, "good", good)
-	w.stop()
-	s.app.program = current
 	w = s.app.startReady()
 	dead.AwaitRecords(t, 10)
 

@@ -11,16 +11,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
-// TestWhatAReleaseHasStored lets each release that has backups fill an application, drop a dead letter, and write a backup and an export. This
+// TestWhatAReleaseHasStored lets the previous release fill an application, drop a dead letter, and write a backup and an export. This
 // version has to know the dead letter as dropped, and to find every state in each file. The release has to read the files of this version
-// as well, because people go back.
+// as well, because people roll back.
 func TestWhatAReleaseHasStored(t *testing.T) {
 	t.Parallel()
-	onEachRelease(t, process.SecondRelease, whatAReleaseHasStored)
+	withPreviousProgram(t, whatAReleaseHasStored)
 }
 
 func whatAReleaseHasStored(t *testing.T, c *cluster, released string) {

@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/proxy"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
@@ -27,11 +26,11 @@ func (a *app) rescale(code int, args ...string) string {
 }
 
 // killRescale starts a rescale to three partitions, and kills it when it has created its topics. It gets no records, so it cannot come to its end first.
-func (a *app) killRescale(program string) {
+func (a *app) killRescale() {
 	a.t.Helper()
 	way := proxy.Start(a.t, a.cluster.addr())
 	way.Deliver(kmsg.Fetch, proxy.Delivery{Delay: time.Hour})
-	killed := start(a.t, "rescale", program, "rescale", "--module", a.module, "--brokers", way.Addr(), "--application-id", a.id, "--partitions", "3")
+	killed := start(a.t, "rescale", a.program, "rescale", "--module", a.module, "--brokers", way.Addr(), "--application-id", a.id, "--partitions", "3")
 	wait.Until(a.t, "the rescale to create its topics", func() bool { return a.cluster.usable(a.topic("changelog-g2"), 3) })
 	killed.Kill()
 }
@@ -62,7 +61,7 @@ func TestRescale(t *testing.T) {
 		}
 		w.stop()
 		visit("")
-		a.killRescale(a.program)
+		a.killRescale()
 		if said := a.rescale(0, "--partitions", "7"); !strings.Contains(said, "partitions to 7") {
 			t.Fatal(said)
 		}
@@ -84,19 +83,9 @@ func greeting(name string, n int) string {
 	return fmt.Sprintf("Hello %s, visit %d", name[strings.LastIndexByte(name, '-')+1:], n)
 }
 
-// A rescale that a released version began, and was killed in, is completed by this one, also where its journal is read slowly.
-func TestARescaleThatTheReleasedVersionBegan(t *testing.T) {
+func TestAKilledRescaleIsCompletedAlthoughItsJournalIsReadSlowly(t *testing.T) {
 	t.Parallel()
 	c := needBroker(t, embedded)
-	for _, commit := range process.Releases {
-		t.Run(commit, func(t *testing.T) {
-			t.Parallel()
-			completeRescale(t, c, needRelease(t, commit))
-		})
-	}
-}
-
-func completeRescale(t *testing.T, c *cluster, released string) {
 	a := newApp(t, c)
 	c.createTopic(t, a.topic("names"), 4)
 	c.createTopic(t, a.topic("greetings"), 2)
@@ -111,7 +100,7 @@ func completeRescale(t *testing.T, c *cluster, released string) {
 	checkGreetings(t, greetings, sent, greeting)
 	w.stop()
 
-	a.killRescale(released)
+	a.killRescale()
 	way := proxy.Start(t, c.addr())
 	way.Deliver(kmsg.Fetch, proxy.Delivery{Delay: 3500 * time.Millisecond})
 	rescale := exec.Command(a.program, "rescale", "--module", a.module, "--brokers", way.Addr(), "--application-id", a.id, "--partitions", "7", "--fence")

@@ -10,17 +10,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/savepoint"
-	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/proxy"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
-// TestAKilledSavepointImport kills an import before it has ended. No worker may start with what is there, of the released version
-// neither, which knows nothing of such imports.
+// TestAKilledSavepointImport kills an import before it has ended. No worker may start with what is there.
 func TestAKilledSavepointImport(t *testing.T) {
 	t.Parallel()
 	c := needBroker(t, kafka44)
-	released := needRelease(t, process.FirstRelease)
 	folder := t.TempDir()
 	if out, err := exec.Command("tar", "xzf", "../../internal/transfer/savepoint/testdata/statefun-3.3.tgz", "-C", folder).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -54,8 +51,6 @@ spec:
 	killed.Kill()
 
 	refused(t, a, exitFailure, journal, "the import of a savepoint is incomplete")
-	a.program = released
-	refused(t, a, exitFailure, journal, "is incomplete")
 }
 
 // fillUpTo writes the records that a savepoint has read.

@@ -40,20 +40,17 @@ func withoutProxy(_ *testing.T, server string) string { return "http://" + serve
 func TestStepsBehindAProxyOutlastItsTimeoutAreCancelledAndCountCrashes(t *testing.T) {
 	t.Parallel()
 	c := needBroker(t, embedded)
-	inGo := filepath.Join(t.TempDir(), "jobs")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", inGo, "./testdata/jobs").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	inGo := buildWithSDK(t, "../..", "jobs")
 	for name, route := range map[string]func(*testing.T, string) string{"nginx": behindNginx, "haproxy": behindHAProxy} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			j := newJobs(t, c, true)
+			j := newJobs(t, c)
 			j.serve(currentPackage, 2, route)
 			j.outlastCancelAndCrash()
 		})
 		t.Run(name+" and Go", func(t *testing.T) {
 			t.Parallel()
-			j := newJobs(t, c, true)
+			j := newJobs(t, c)
 			j.serveInGo(inGo, route)
 			j.outlastCancelAndCrash()
 		})
@@ -77,48 +74,38 @@ func (j *jobs) outlastCancelAndCrash() {
 	j.startReady()
 	j.expect("model", "done", 2)
 
+	j.begin("once", "crash")
+	j.expect("once", "done", 2)
+
 	j.begin("a", "crash")
 	j.begin("b", "crash")
 	j.expect("a", "failed", 2)
 	j.expect("b", "failed", 2)
 }
 
-// The module is always the one that the current package generates.
+// In Python, the module is always the one that the current package generates.
 func TestStepsWithTheWorkerOrTheServerOfARelease(t *testing.T) {
 	t.Parallel()
-	for _, commit := range process.ReleasesSince(process.FifthRelease) {
-		t.Run(commit, func(t *testing.T) { stepsWithARelease(t, commit) })
-	}
-}
-
-func stepsWithARelease(t *testing.T, commit string) {
-	t.Parallel()
 	c := needBroker(t, embedded)
-	check := func(j *jobs) {
-		j.startReady()
-		j.begin("always", "crash") // It comes first, so only calls can tell the worker that the server is old.
-		j.expect("always", "failed", 5)
-		j.allow()
-		j.begin("export", "long")
-		j.expect("export", "done", 1)
+	for _, previous := range []string{"worker", "server"} {
+		for _, language := range []string{"python", "go"} {
+			t.Run(previous+"/"+language, func(t *testing.T) {
+				t.Parallel()
+				j, tree := newJobs(t, c), "../.."
+				if previous == "worker" {
+					j.program = previousProgram(t)
+				} else {
+					tree = process.Unpack(t, tree, process.Previous)
+				}
+				if language == "go" {
+					j.serveInGo(buildWithSDK(t, tree, "jobs"), behindNginx)
+				} else {
+					j.serve(filepath.Join(tree, "python", "src"), 2, behindNginx)
+				}
+				j.outlastCancelAndCrash()
+			})
+		}
 	}
-	t.Run("worker", func(t *testing.T) {
-		t.Parallel()
-		j := newJobs(t, c, false)
-		j.program = needRelease(t, commit)
-		j.serve(currentPackage, 2, behindNginx)
-		w := j.startReady()
-		j.begin("once", "crash") // If the server streamed, the worker of 0.5.0 would take the crash for an empty report.
-		j.expect("once", "done", 2)
-		w.stop()
-		check(j)
-	})
-	t.Run("server", func(t *testing.T) {
-		t.Parallel()
-		j := newJobs(t, c, false)
-		j.serve(sdkOf(t, commit), 2, withoutProxy)
-		check(j)
-	})
 }
 
 func TestServeReplacesAStuckProcessAndCutsNoOtherStep(t *testing.T) {
@@ -127,7 +114,7 @@ func TestServeReplacesAStuckProcessAndCutsNoOtherStep(t *testing.T) {
 	for processes := 1; processes <= 2; processes++ {
 		t.Run(fmt.Sprint(processes), func(t *testing.T) {
 			t.Parallel()
-			j := newJobs(t, c, true)
+			j := newJobs(t, c)
 			server := j.serve(currentPackage, processes, withoutProxy)
 			j.startReady()
 			j.begin("export", "long")
@@ -148,13 +135,12 @@ func TestServeReplacesAStuckProcessAndCutsNoOtherStep(t *testing.T) {
 // jobs is the application of testdata/jobs.py, or of testdata/jobs.
 type jobs struct {
 	*app
-	newOptions bool
-	events     string // the folder
-	results    *reader.Reader
+	events  string // the folder
+	results *reader.Reader
 }
 
-func newJobs(t *testing.T, c *cluster, newOptions bool) *jobs {
-	j := &jobs{app: newApp(t, c), newOptions: newOptions, events: t.TempDir()}
+func newJobs(t *testing.T, c *cluster) *jobs {
+	j := &jobs{app: newApp(t, c), events: t.TempDir()}
 	c.createTopic(t, j.topic("jobs"), 1)
 	c.createTopic(t, j.topic("results"), 1)
 	j.results = c.read(t, j.topic("results"))
@@ -212,7 +198,7 @@ func (j *jobs) python(sources, command string, flags ...string) *exec.Cmd {
 		j.t.Fatal(err)
 	}
 	cmd := exec.Command(interpreter, append([]string{"-m", "statefun_kafka", command, "testdata/jobs.py"}, flags...)...)
-	cmd.Env = append(os.Environ(), "PYTHONPATH="+sources, "TOPIC_PREFIX="+j.topic(""), "STEPS_FOLDER="+j.events, fmt.Sprint("NEW_OPTIONS=", j.newOptions))
+	cmd.Env = append(os.Environ(), "PYTHONPATH="+sources, "TOPIC_PREFIX="+j.topic(""), "STEPS_FOLDER="+j.events)
 	return cmd
 }
 

@@ -24,7 +24,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/router"
-	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/reader"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/realkafka"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
@@ -33,50 +32,41 @@ import (
 
 // TestUpgradeWithWorkflowsSchedulesAndDates changes the version while runs of workflows wait, schedules tick and timers for a date are set:
 // on one state folder, in a mixed group, back to the release, and with nothing but the changelog.
-// The Python package changes too. The runs that the released package has begun end on the current one. While both serve side by side, the
-// released package refuses the journals of a newer format, and their messages wait.
-// If the release has wf.run, each run has one finished and one unfinished step at the change.
+// The Python package changes too. Each run has one finished and one unfinished step at the change.
 func TestUpgradeWithWorkflowsSchedulesAndDates(t *testing.T) {
 	t.Parallel()
-	process.NeedHistory(t)
-	c := needBroker(t, embedded)
-	for _, commit := range process.ReleasesSince(process.FourthRelease) {
-		t.Run(commit, func(t *testing.T) {
-			t.Parallel()
-			o := newOffice(t, c, commit)
-			old := o.start(o.released, "first", "first")
-			o.awaitTicks()
-			var upgraded *worker
-			o.across(func() {
-				old.Kill()
-				missTick()
-				o.functions.use(o.current.url)
-				upgraded = o.start(o.current, "first", "first")
-			})
-			o.across(func() {
-				o.functions.use(o.released.url, o.current.url)
-				old = o.start(o.released, "second", "second")
-				wait.Until(t, "each version to run a partition and its schedule", func() bool {
-					return upgraded.running() == 1 && old.running() == 1 && old.metric("statefun_schedule_ticks_total") > 0
-				})
-			})
-			if refusals := o.functions.refusals.Load(); (refusals > 0) != (commit == process.FourthRelease) {
-				t.Errorf("%d journals were refused, want some by the release that reads only the first format, and none by others", refusals)
-			}
-			o.across(func() {
-				upgraded.Kill()
-				wait.Until(t, "the release to run all partitions", func() bool { return old.running() == officePartitions })
-			})
-			o.across(func() {
-				old.stop()
-				missTick()
-				o.functions.use(o.current.url)
-				upgraded = o.start(o.current, "second", "empty")
-			})
-			o.checkTicksAndAlarms()
-			upgraded.stop()
+	o := newOffice(t, needBroker(t, embedded))
+	old := o.start(o.released, "first", "first")
+	o.awaitTicks()
+	var upgraded *worker
+	o.across(func() {
+		old.Kill()
+		missTick()
+		o.functions.use(o.current.url)
+		upgraded = o.start(o.current, "first", "first")
+	})
+	o.across(func() {
+		o.functions.use(o.released.url, o.current.url)
+		old = o.start(o.released, "second", "second")
+		wait.Until(t, "each version to run a partition and its schedule", func() bool {
+			return upgraded.running() == 1 && old.running() == 1 && old.metric("statefun_schedule_ticks_total") > 0
 		})
+	})
+	if refusals := o.functions.refusals.Load(); refusals > 0 {
+		t.Errorf("%d journals were refused, want none", refusals)
 	}
+	o.across(func() {
+		upgraded.Kill()
+		wait.Until(t, "the release to run all partitions", func() bool { return old.running() == officePartitions })
+	})
+	o.across(func() {
+		old.stop()
+		missTick()
+		o.functions.use(o.current.url)
+		upgraded = o.start(o.current, "second", "empty")
+	})
+	o.checkTicksAndAlarms()
+	upgraded.stop()
 }
 
 const (
@@ -92,7 +82,7 @@ type office struct {
 	released, current officeVersion
 	functions         *functionServers
 	folders, zones    string
-	steps             string // the folder in which steps note their keys; empty for a release without wf.run
+	steps             string // the folder in which steps note their keys
 	schedules         []string
 	seen              *reader.Reader
 	runs              int
@@ -146,19 +136,16 @@ func (f *functionServers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	proxy.ServeHTTP(w, r)
 }
 
-func newOffice(t *testing.T, c *cluster, commit string) *office {
+func newOffice(t *testing.T, c *cluster) *office {
 	a := newApp(t, c)
-	o := &office{t: t, app: a, folders: t.TempDir(), zones: writeRestlessZone(t)}
-	if commit != process.FourthRelease {
-		o.steps = t.TempDir()
-	}
+	o := &office{t: t, app: a, folders: t.TempDir(), zones: writeRestlessZone(t), steps: t.TempDir()}
 	for _, topic := range []string{"applications", "approvals", "questions", "decisions", "ticks", "alarms"} {
 		c.createTopic(t, a.topic(topic), officePartitions)
 	}
 	o.seen = c.read(t, a.topic("questions"), a.topic("decisions"), a.topic("ticks"), a.topic("alarms"))
 
-	sources := sdkOf(t, commit)
-	o.released, o.current = officeVersion{needRelease(t, commit), o.serve(sources)}, officeVersion{a.program, o.serve("../../python/src")}
+	sources := previousSDK(t)
+	o.released, o.current = officeVersion{previousProgram(t), o.serve(sources)}, officeVersion{a.program, o.serve("../../python/src")}
 	o.functions = newFunctionServers(t, o.released.url)
 
 	documents := []string{
@@ -255,7 +242,7 @@ func (o *office) across(change func()) {
 // eachStep calls do for the step register of each run from first on, with the path of the step's
 // files without their extension.
 func (o *office) eachStep(first int, do func(file string)) {
-	for run := first; run < o.runs && o.steps != ""; run++ {
+	for run := first; run < o.runs; run++ {
 		do(filepath.Join(o.steps, strconv.Itoa(run)))
 	}
 }

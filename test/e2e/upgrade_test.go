@@ -4,117 +4,167 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/reader"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
-// needRelease is the program of a released commit.
-func needRelease(t *testing.T, commit string) string {
+// previousProgram is the program of the previous release.
+func previousProgram(t *testing.T) string {
 	t.Helper()
 	process.NeedHistory(t)
-	program, err := process.BuildReleased(t.Context(), filepath.Join("..", ".."), commit)
+	program, err := process.BuildReleased(t.Context(), filepath.Join("..", ".."), process.Previous)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return program
 }
 
-// sdkOf is a folder with the Python package of a released commit.
-func sdkOf(t *testing.T, commit string) string {
+// previousSDK is a folder with the Python package of the previous release.
+func previousSDK(t *testing.T) string {
 	t.Helper()
-	return process.Unpack(t, "../..", commit+":python/src")
+	return process.Unpack(t, "../..", process.Previous+":python/src")
 }
 
-// onEachRelease runs a test with the program of each release from one on, on the embedded broker and on the newest Kafka. The subtests are named
-// BROKER/COMMIT, so that -run can choose releases. The others are not built.
-func onEachRelease(t *testing.T, since string, test func(t *testing.T, c *cluster, released string)) {
+// buildWithSDK builds a Go program of testdata with the SDK of a tree.
+func buildWithSDK(t *testing.T, tree, name string) (program string) {
+	t.Helper()
+	source, err := filepath.Abs(filepath.Join("testdata", name, "main.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	program = filepath.Join(t.TempDir(), name)
+	build := exec.CommandContext(t.Context(), "go", "-C", tree, "build", "-trimpath", "-o", program, source)
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", build, err, out)
+	}
+	return program
+}
+
+// withPreviousProgram runs a test with the program of the previous release, on the embedded broker
+// and on the newest Kafka.
+func withPreviousProgram(t *testing.T, test func(t *testing.T, c *cluster, released string)) {
 	t.Helper()
 	for _, kind := range []string{embedded, kafka44} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			c := needBroker(t, kind)
-			for _, commit := range process.ReleasesSince(since) {
-				t.Run(commit, func(t *testing.T) {
-					t.Parallel()
-					test(t, c, needRelease(t, commit))
-				})
-			}
+			test(t, needBroker(t, kind), previousProgram(t))
 		})
 	}
 }
 
-// TestUpgrade lets each released version and this one take over from each other under load: first by a kill on one state
-// folder, then side by side in one group, then back to the released one and forth again. The function counts; a gap or a
-// double shows in its greetings. The topic has more partitions than the application, so that records go through the mailbox.
+// TestUpgrade lets the previous release and this version take over from each other under load: after a
+// kill -9 on one state folder, after a kill -9 of each in a mixed group, in a rollback, and in a rolling
+// upgrade. The function counts, so a gap or a double shows in its greetings. The topic has more
+// partitions than the application, so that records go through the mailbox.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	onEachRelease(t, process.FirstRelease, upgrade)
+	withPreviousProgram(t, upgrade)
 }
 
 func upgrade(t *testing.T, c *cluster, released string) {
-	const topicPartitions = 4
-	a := newApp(t, c)
-	current, folders := a.program, []string{a.folder, filepath.Join(t.TempDir(), "state")}
-	c.createTopic(t, a.topic("names"), topicPartitions)
-	c.createTopic(t, a.topic("greetings"), 2)
-	a.setModule(
-		"kind: statefun-kafka.v1/application\nspec: {partitions: 3}\n---\n",
-		endpoint("greeter.fns/*", serve(t, greeter(t, a.topic("greetings"))).url()),
-		ingress("greeter.io/names", ingressTopic{"names", "greeter.types/visit", []string{"greeter.fns/person"}}),
-		egress("greeter.io/greetings"))
-	seen := c.read(t, a.topic("greetings"))
-	run := func(program string, number int) *worker {
-		a.program, a.folder, a.worker = program, folders[number], fmt.Sprintf("worker-%d", number)
-		return a.startReady()
-	}
-	visits := &visitor{t: t, cluster: c, topic: a.topic("names")}
-	stop := visits.often(topicPartitions)
-	defer stop()
-	// more waits until the workers that run now have greeted.
-	more := func(what string) {
-		records, _ := seen.All()
-		before := len(records)
-		wait.Until(t, "greetings "+what, func() bool { records, _ := seen.All(); return len(records) >= before+300 })
-	}
+	g := newUpgradeGroup(t, c)
+	current := g.program
 
-	old := run(released, 0)
-	more("by the released version")
+	old := g.join(released, 0)
+	g.more("by the release")
 	old.Kill()
+	upgraded := g.join(current, 0)
+	g.more("by this version on the folder of the release")
 
-	upgraded := run(current, 0)
-	more("by this version on the folder of the released one")
-	beside := run(released, 1)
-	wait.Until(t, "both versions to run partitions", func() bool { return upgraded.running() > 0 && beside.running() > 0 })
-	more("by both versions")
-	if crossed := upgraded.metric("statefun_worker_crossings_total") + beside.metric("statefun_worker_crossings_total"); crossed == 0 {
-		t.Error("no record went from one version to the other")
-	}
+	old = g.join(released, 1)
+	g.share(upgraded, old)
+	old.Kill()
+	g.takeAll(upgraded, "this version")
+	old = g.join(released, 1)
+	g.share(upgraded, old)
 	quiet := upgraded.pauseOne(t)
 	upgraded.Kill()
-	if c.kind == embedded {
-		// Unlike Kafka, it ignores the member id when the dead worker is removed from the group. If the next worker of that name is
-		// joining just then, it removes that one, and never answers it.
-		wait.Until(t, "the released version to take over", func() bool { return beside.running() == 3 })
-	}
+	g.takeAll(old, "the release")
 
-	back := run(released, 0)
-	wait.Until(t, "the released version to run partitions on the folder of this one", func() bool { return back.running() > 0 })
-	more("by the released version on the folder of this one")
-	back.Kill()
-	beside.stop()
+	back := g.join(released, 0)
+	g.share(back, old)
 
-	last := run(current, 1)
+	back.stop()
+	upgraded = g.join(current, 0)
+	g.share(upgraded, old)
+	old.stop()
+	last := g.join(current, 1)
+	g.share(upgraded, last)
+	upgraded.stop()
+	g.takeAll(last, "the last worker")
+
 	if status, address := last.ask(t, "GET", quiet); status != http.StatusOK || !strings.Contains(address, `"status":"paused"`) {
-		t.Errorf("an address that was paused before the released version had it: status %d, %s", status, address)
+		t.Errorf("an address that was paused before the release had it: status %d, %s", status, address)
 	}
-	stop()
-	checkGreetings(t, seen, visits.sent, func(name string, n int) string { return fmt.Sprintf("Hello %s, visit %d", name, n) })
-	t.Logf("%d visits greeted", len(visits.sent))
+	g.stopVisits()
+	checkGreetings(t, g.greetings, g.visits.sent, func(name string, n int) string { return fmt.Sprintf("Hello %s, visit %d", name, n) })
+	t.Logf("%d visits greeted", len(g.visits.sent))
 	last.stop()
+}
+
+const upgradePartitions = 3
+
+// upgradeGroup is the greeter under a steady load, with places for two workers.
+type upgradeGroup struct {
+	*app
+	folders    string
+	greetings  *reader.Reader
+	visits     *visitor
+	stopVisits func()
+}
+
+func newUpgradeGroup(t *testing.T, c *cluster) *upgradeGroup {
+	g := &upgradeGroup{app: newApp(t, c), folders: t.TempDir()}
+	c.createTopic(t, g.topic("names"), upgradePartitions+1)
+	c.createTopic(t, g.topic("greetings"), 2)
+	g.setModule(
+		fmt.Sprintf("kind: statefun-kafka.v1/application\nspec: {partitions: %d}\n---\n", upgradePartitions),
+		endpoint("greeter.fns/*", serve(t, greeter(t, g.topic("greetings"))).url()),
+		ingress("greeter.io/names", ingressTopic{"names", "greeter.types/visit", []string{"greeter.fns/person"}}),
+		egress("greeter.io/greetings"))
+	g.greetings, g.visits = c.read(t, g.topic("greetings")), &visitor{t: t, cluster: c, topic: g.topic("names")}
+	g.stopVisits = g.visits.often(upgradePartitions + 1)
+	t.Cleanup(g.stopVisits)
+	return g
+}
+
+// join starts a program with the name and the state folder of a place.
+func (g *upgradeGroup) join(program string, place int) *worker {
+	g.program, g.worker = program, fmt.Sprint("worker-", place)
+	g.folder = filepath.Join(g.folders, g.worker)
+	return g.startReady()
+}
+
+// more waits until the workers that run now have greeted.
+func (g *upgradeGroup) more(what string) {
+	g.t.Helper()
+	before, _ := g.greetings.All()
+	wait.Until(g.t, "greetings "+what, func() bool { all, _ := g.greetings.All(); return len(all) >= len(before)+300 })
+}
+
+// share waits until two workers run partitions, have records for each other, and have greeted.
+func (g *upgradeGroup) share(one, other *worker) {
+	g.t.Helper()
+	wait.Until(g.t, "both workers to run partitions", func() bool { return one.running() > 0 && other.running() > 0 })
+	crossings := func() float64 {
+		return one.metric("statefun_worker_crossings_total") + other.metric("statefun_worker_crossings_total")
+	}
+	before := crossings()
+	wait.Until(g.t, "records to go through the mailbox", func() bool { return crossings() > before })
+	g.more("by both workers")
+}
+
+// takeAll waits until a worker runs all partitions, and has greeted.
+func (g *upgradeGroup) takeAll(w *worker, who string) {
+	g.t.Helper()
+	wait.Until(g.t, who+" to take over", func() bool { return w.running() == upgradePartitions })
+	g.more("by " + who + " alone")
 }
 
 // pauseOne pauses an address through the admin API, which works as soon as one worker has it, and returns its path there. It has

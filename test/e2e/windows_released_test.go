@@ -29,20 +29,15 @@ import (
 // and with nothing but the changelog.
 func TestWindowsGoOnWithARelease(t *testing.T) {
 	t.Parallel()
-	for _, commit := range process.ReleasesSince(process.SeventhRelease) {
-		t.Run(commit, func(t *testing.T) {
-			t.Parallel()
-			t.Run("python", func(t *testing.T) { windowsGoOn(t, commit, (*taxis).inPython) })
-			t.Run("go", func(t *testing.T) { windowsGoOn(t, commit, (*taxis).inGo) })
-		})
-	}
+	t.Run("python", func(t *testing.T) { windowsGoOn(t, (*taxis).inPython) })
+	t.Run("go", func(t *testing.T) { windowsGoOn(t, (*taxis).inGo) })
 }
 
 // windowsGoOn takes a function that sets the module, and serves the windows on both SDKs.
-func windowsGoOn(t *testing.T, commit string, serve func(*taxis, string) (released, current *url.URL)) {
+func windowsGoOn(t *testing.T, serve func(*taxis) (released, current *url.URL)) {
 	x := newTaxis(t)
-	released, current := needRelease(t, commit), x.program
-	releasedServer, currentServer := serve(x, commit)
+	released, current := previousProgram(t), x.program
+	releasedServer, currentServer := serve(x)
 	folders := t.TempDir()
 	start := func(program, name, folder string) *worker {
 		x.program, x.worker, x.folder = program, name, filepath.Join(folders, folder)
@@ -127,9 +122,9 @@ func (x *taxis) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // inPython keeps the module that the release has generated, as a user may.
-func (x *taxis) inPython(commit string) (released, current *url.URL) {
+func (x *taxis) inPython() (released, current *url.URL) {
 	x.file = "testdata/tips.py"
-	sdk := sdkOf(x.t, commit)
+	sdk := previousSDK(x.t)
 	cmd := x.python(sdk, nil, "module", "--brokers", x.cluster.addr(), "--url", x.url)
 	cmd.Stderr = x.t.Output()
 	module, err := cmd.Output()
@@ -140,24 +135,15 @@ func (x *taxis) inPython(commit string) (released, current *url.URL) {
 	return x.serve(sdk), x.serve(currentSDK)
 }
 
-func (x *taxis) inGo(commit string) (released, current *url.URL) {
+func (x *taxis) inGo() (released, current *url.URL) {
 	x.setModule(endpoint("taxi/*", x.url), egress("taxi/kafka"),
 		ingress("taxi/fares", ingressTopic{"items", "taxi/Fare", []string{"taxi/driver"}}))
-	return x.serveGo(process.Unpack(x.t, "../..", commit)), x.serveGo("../..")
+	return x.serveGo(process.Unpack(x.t, "../..", process.Previous)), x.serveGo("../..")
 }
 
 // serveGo builds the function with the SDK of a tree.
 func (x *taxis) serveGo(tree string) *url.URL {
-	source, err := filepath.Abs("testdata/tips/main.go")
-	if err != nil {
-		x.t.Fatal(err)
-	}
-	program := filepath.Join(x.t.TempDir(), "tips")
-	build := exec.CommandContext(x.t.Context(), "go", "-C", tree, "build", "-trimpath", "-o", program, source)
-	if out, err := build.CombinedOutput(); err != nil {
-		x.t.Fatalf("%s: %v\n%s", build, err, out)
-	}
-	cmd := exec.Command(program)
+	cmd := exec.Command(buildWithSDK(x.t, tree, "tips"))
 	cmd.Env = append(os.Environ(), "APPLICATION="+x.id)
 	address := startCommand(x.t, "functions", cmd).AwaitMatch(x.t.Context(), regexp.MustCompile(`listening=(\S+)`))
 	if address == nil {

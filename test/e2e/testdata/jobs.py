@@ -9,15 +9,12 @@ from datetime import timedelta
 from pathlib import Path
 
 import statefun_kafka as sf
+from statefun_kafka._app import capacity
 from statefun_kafka.workflow import Failed, Workflow
 
-PREFIX, NEW_OPTIONS = os.environ["TOPIC_PREFIX"], os.environ["NEW_OPTIONS"] == "true"
+PREFIX = os.environ["TOPIC_PREFIX"]
 app = sf.App("jobs")
-
-if NEW_OPTIONS:
-    from statefun_kafka._app import capacity
-
-    capacity.GRACE = 0.1
+capacity.GRACE = 0.1
 
 
 def note(run: str, event: str) -> bool:
@@ -35,13 +32,13 @@ def long(run: str) -> None:
         time.sleep(0.05)
 
 
-@app.step(attempts=1, **({"losses": 2} if NEW_OPTIONS else {}))
+@app.step(attempts=1, losses=2)
 async def crash(run: str) -> None:
     if note(run, "begin") or run != "once":
         os.kill(os.getpid(), signal.SIGKILL)
 
 
-@app.step(attempts=1, **({"cancellable": True} if NEW_OPTIONS else {}))
+@app.step(attempts=1, cancellable=True)
 async def train(run: str) -> None:
     try:
         if note(run, "begin"):

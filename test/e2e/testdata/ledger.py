@@ -1,4 +1,4 @@
-"""The sink of batches_released_test.go. This must run on each release since 0.8.0."""
+"""The sink of batches_released_test.go. This must run on the previous release too."""
 
 import os
 import sqlite3

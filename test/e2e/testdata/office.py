@@ -1,4 +1,4 @@
-"""The functions of upgrade_python_test.go. They must run on the package of each release that has workflows."""
+"""The functions of upgrade_python_test.go. They must run on the package of the previous release too."""
 
 import os
 import time
@@ -11,7 +11,7 @@ import statefun_kafka as sf
 from statefun_kafka.workflow import Workflow
 
 PREFIX = os.environ["TOPIC_PREFIX"]
-STEPS = os.environ["STEPS_FOLDER"]  # empty for a release without wf.run
+STEPS = os.environ["STEPS_FOLDER"]
 
 app = sf.App("office")
 
@@ -26,31 +26,27 @@ class Approve:
     by: str
 
 
-if STEPS:
+@app.step
+def draw() -> str:
+    """A second execution would give another number."""
+    return str(uuid.uuid4())
 
-    @app.step
-    def draw() -> str:
-        """A second execution would give another number."""
-        return str(uuid.uuid4())
 
-    @app.step
-    def register(run: str) -> None:
-        """Notes the key of each attempt, and succeeds only after the test has changed the version."""
-        allowed = Path(STEPS, f"{run}.allowed").exists()
-        with Path(STEPS, f"{run}.keys").open("a") as keys:
-            keys.write(f"{sf.step_key()}\n")
-        if not allowed:
-            raise sf.Busy(after=timedelta(milliseconds=300))
+@app.step
+def register(run: str) -> None:
+    """Notes the key of each attempt, and succeeds only after the test has changed the version."""
+    allowed = Path(STEPS, f"{run}.allowed").exists()
+    with Path(STEPS, f"{run}.keys").open("a") as keys:
+        keys.write(f"{sf.step_key()}\n")
+    if not allowed:
+        raise sf.Busy(after=timedelta(milliseconds=300))
 
 
 @app.workflow(topic=PREFIX + "applications")
 async def application(wf: Workflow, apply: Apply) -> None:
     number = str(wf.uuid())
-    if STEPS:
-        number += await wf.run(draw)
-        by, _ = await wf.gather(wf.call(approval, f"of-{wf.id}", number, str), wf.run(register, wf.id))
-    else:
-        by = await wf.call(approval, f"of-{wf.id}", number, str)
+    number += await wf.run(draw)
+    by, _ = await wf.gather(wf.call(approval, f"of-{wf.id}", number, str), wf.run(register, wf.id))
     await wf.sleep(wf.now() + timedelta(milliseconds=100))
     wf.publish(PREFIX + "decisions", f"{number} approved by {by}")
 

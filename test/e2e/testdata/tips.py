@@ -1,4 +1,4 @@
-"""The windows of windows_released_test.go. This must run on each release since 0.7.0, and tips/main.go does the same in Go."""
+"""The windows of windows_released_test.go. This must run on the previous release too, and tips/main.go does the same in Go."""
 
 import os
 from dataclasses import dataclass

@@ -41,7 +41,9 @@ func long(_ context.Context, run string) error {
 }
 
 func crash(_ context.Context, run string) error {
-	note(run, "begin")
+	if isFirst := note(run, "begin"); run == "once" && !isFirst {
+		return nil
+	}
 	return syscall.Kill(os.Getpid(), syscall.SIGKILL)
 }
 

@@ -1,4 +1,4 @@
-// Command tips serves the windows of tips.py in Go. It must build with each release since 0.7.0.
+// Command tips serves the windows of tips.py in Go. It must build with the previous release too.
 package main
 
 import (

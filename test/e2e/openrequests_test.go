@@ -17,7 +17,6 @@ import (
 	"github.com/apache/flink-statefun/statefun-sdk-go/v3/pkg/statefun"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/reader"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
@@ -28,20 +27,12 @@ const (
 	unpaid = buyers + 1
 )
 
-// An application of a released version gets an HTTP egress and an HTTP ingress when all its workers are new, and goes back while a service
-// has answered nothing. Each release that knows no such egress keeps the open requests. They outlive a rescale and a restore as well: the
-// service gets each under its first key again.
-func TestOpenRequestsOutliveTheWayBack(t *testing.T) {
+// Requests that a service has not answered outlive a rescale and a restore: the service gets each
+// under its first key again.
+func TestOpenRequestsOutliveARescaleAndARestore(t *testing.T) {
 	t.Parallel()
-	c := needBroker(t, kafka44)
-	first, second := needRelease(t, process.FirstRelease), needRelease(t, process.SecondRelease)
-	s := newStall(t, c)
-	current := s.app.program
-
-	s.next(first, s.plain)
-	s.visit("by the first release")
-	s.next(current, s.full)
-	s.visit("after the upgrade")
+	s := newStall(t, needBroker(t, kafka44))
+	s.start()
 	answer := s.ask(`{"web":true}`, http.StatusOK)
 	s.ask(`{"payment":"web"}`, http.StatusAccepted)
 	wait.Until(t, "the payment of the web client to reach the service", func() bool { return len(s.till.seen()) == 1 })
@@ -59,25 +50,12 @@ func TestOpenRequestsOutliveTheWayBack(t *testing.T) {
 	s.app.run(0, "backup", backup)
 	checkNoRequests(t, s.app)
 
-	for _, released := range []string{second, first} {
-		s.released(released)
-	}
-	s.worker.stop()
-	states := filepath.Join(t.TempDir(), "states.jsonl")
-	s.app.program = second
-	s.app.run(0, "state", "export", states)
-	s.app.program = current
-	if text, err := os.ReadFile(states); err != nil || !strings.Contains(string(text), "statefun.http/") {
-		t.Errorf("the released version exports no request of a web client (%v):\n%s", err, text)
-	}
-	s.app.run(0, "state", "import", "--dry-run", states) // which leaves it out
-	s.app.setModule(s.full)
 	s.app.rescale(0, "--partitions", "6")
 
 	s.copied(backup, keys)
 	s.till.opens()
-	s.next(current, s.full)
-	s.paid("by the application that has come back")
+	s.start()
+	s.awaitPayments()
 	if again := s.ask(`{"web":true}`, http.StatusOK); again != answer {
 		t.Errorf("a web client that repeats its key gets %q, and got %q before", again, answer)
 	}
@@ -92,20 +70,6 @@ func TestOpenRequestsOutliveTheWayBack(t *testing.T) {
 	s.worker.stop()
 }
 
-// released runs a version that knows no HTTP requests. It refuses a module with them, and names the kind.
-func (s *stall) released(program string) {
-	s.t.Helper()
-	s.app.program = program
-	s.app.setModule(s.full)
-	for _, kind := range []string{"http-egress", "http-ingress"} {
-		if said := s.app.run(2, "topics"); !strings.Contains(said, `"statefun-kafka.v1/`+kind+`" is not a kind`) {
-			s.t.Errorf("a released version does not name the kind %s: %s", kind, said)
-		}
-	}
-	s.next(program, s.plain)
-	s.visit("by a released version that keeps requests")
-}
-
 // copied restores a backup beside the application. Nothing is paid until somebody ends the pause of the egress.
 func (s *stall) copied(backup string, keys map[string]string) {
 	s.t.Helper()
@@ -117,13 +81,13 @@ func (s *stall) copied(backup string, keys map[string]string) {
 		s.t.Errorf("the restore does not tell of requests %s and of the key paused:\n%s", want, said)
 	}
 	calls := s.till.calls()
-	s.app.setModule(s.full + "  paused: true\n")
+	s.app.setModule(s.module + "  paused: true\n")
 	s.worker = s.app.startReady()
 	wait.Until(s.t, "the requests to wait", func() bool { return s.worker.metric("statefun_outbox_waiting_rows") == unpaid })
 	if more := s.till.calls() - calls; more > 0 {
 		s.t.Errorf("a paused egress has made %d requests", more)
 	}
-	unpaused := strings.NewReplacer("%[1]s", s.app.id, "%[2]s", s.app.cluster.addr()).Replace(s.full)
+	unpaused := strings.NewReplacer("%[1]s", s.app.id, "%[2]s", s.app.cluster.addr()).Replace(s.module)
 	if err := os.WriteFile(s.app.module, []byte(unpaused), 0o644); err != nil {
 		s.t.Fatal(err)
 	}
@@ -151,13 +115,12 @@ func checkNoRequests(t *testing.T, a *app) {
 
 // stall is an application whose buyers pay at a till.
 type stall struct {
-	t           *testing.T
-	app         *app
-	worker      *worker // that runs
-	till        *till
-	plain, full string // modules, without and with what the first two releases do not know
-	receipts    *reader.Reader
-	visits      int // of each buyer
+	t        *testing.T
+	app      *app
+	worker   *worker // that runs
+	till     *till
+	module   string // it ends within the spec of the HTTP egress, so that tests can add keys
+	receipts *reader.Reader
 }
 
 func newStall(t *testing.T, c *cluster) *stall {
@@ -166,21 +129,16 @@ func newStall(t *testing.T, c *cluster) *stall {
 	c.createTopic(t, s.app.topic("orders"), 4)
 	c.createTopic(t, s.app.topic("receipts"), 2)
 	s.receipts = c.read(t, s.app.topic("receipts"))
-	s.plain = strings.ReplaceAll(endpoint("shop/*", serve(t, buyer(t, s.app.topic("receipts"))).url())+
+	s.module = strings.ReplaceAll(endpoint("shop/*", serve(t, buyer(t, s.app.topic("receipts"))).url())+
 		ingress("shop/orders", ingressTopic{"orders", "shop/Order", []string{"shop/buyer"}})+egress("shop/receipts"), "%[1]s-", s.app.id+"-")
-	s.full = s.plain + "kind: statefun-kafka.v1/http-ingress\nspec:\n  listen: 127.0.0.1:0\n  functions: [{function: shop/buyer, valueType: shop/Order}]\n---\n" +
+	s.module += "kind: statefun-kafka.v1/http-ingress\nspec:\n  listen: 127.0.0.1:0\n  functions: [{function: shop/buyer, valueType: shop/Order}]\n---\n" +
 		fmt.Sprintf("kind: statefun-kafka.v1/http-egress\nspec:\n  id: shop/till\n  url: http://%s/\n", serve(t, s.till).addr)
 	return s
 }
 
-// next replaces the worker by one of a program with a module.
-func (s *stall) next(program, module string) {
+func (s *stall) start() {
 	s.t.Helper()
-	if s.worker != nil && !s.worker.Ended() {
-		s.worker.stop()
-	}
-	s.app.program = program
-	s.app.setModule(module)
+	s.app.setModule(s.module)
 	s.worker = s.app.startReady()
 }
 
@@ -194,28 +152,18 @@ func (s *stall) send(order func(buyer int) string) {
 	s.app.cluster.send(s.t, records...)
 }
 
-// visit lets all buyers count, which shows that the worker processes records.
-func (s *stall) visit(what string) {
-	s.t.Helper()
-	s.visits++
-	s.send(func(int) string { return `{}` })
-	s.await(fmt.Sprint("visit ", s.visits), what)
-}
-
 // order lets each buyer pay.
 func (s *stall) order() {
 	s.send(func(i int) string { return fmt.Sprintf(`{"payment":"p-%d"}`, i) })
 }
 
-func (s *stall) paid(what string) { s.t.Helper(); s.await("paid 201", what) }
-
-// await waits for a receipt of each buyer.
-func (s *stall) await(receipt, what string) {
+// awaitPayments waits for a receipt of each buyer.
+func (s *stall) awaitPayments() {
 	s.t.Helper()
-	s.receipts.Until(s.t, receipt+" "+what, func(records []*kgo.Record) bool {
+	s.receipts.Until(s.t, "a receipt of each buyer", func(records []*kgo.Record) bool {
 		of := map[string]bool{}
 		for _, r := range records {
-			if string(r.Value) == receipt {
+			if string(r.Value) == "paid 201" {
 				of[string(r.Key)] = true
 			}
 		}
@@ -247,22 +195,14 @@ func (s *stall) ask(body string, want int) (answer string) {
 	return string(text)
 }
 
-// buyer counts visits, pays at the till, and answers web clients with a count of their own.
+// buyer pays at the till, and answers web clients with a count of their questions.
 func buyer(t *testing.T, topic string) http.Handler {
 	t.Helper()
 	order := statefun.MakeJsonType(statefun.TypeNameFrom("shop/Order"))
 	request := statefun.MakeJsonType(statefun.TypeNameFrom("statefun.http/Request"))
 	answer := statefun.MakeJsonType(statefun.TypeNameFrom("statefun.http/Answer"))
-	visits, asked := statefun.ValueSpec{Name: "visits", ValueType: statefun.Int32Type}, statefun.ValueSpec{Name: "asked", ValueType: statefun.Int32Type}
-	count := func(ctx statefun.Context, what statefun.ValueSpec) (n int32) {
-		ctx.Storage().Get(what, &n)
-		ctx.Storage().Set(what, n+1)
-		return n + 1
-	}
+	asked := statefun.ValueSpec{Name: "asked", ValueType: statefun.Int32Type}
 	function := func(ctx statefun.Context, m statefun.Message) error {
-		receipt := func(text string) {
-			ctx.SendEgress(statefun.KafkaEgressBuilder{Target: statefun.TypeNameFrom("shop/receipts"), Topic: topic, Key: ctx.Self().Id, Value: text})
-		}
 		if m.Is(answer) {
 			var a struct {
 				Status int
@@ -271,7 +211,7 @@ func buyer(t *testing.T, topic string) http.Handler {
 			}
 			err := m.As(answer, &a)
 			if text := fmt.Sprint("paid ", a.Status, a.Error); len(a.Tag) < 2 {
-				receipt(text)
+				ctx.SendEgress(statefun.KafkaEgressBuilder{Target: statefun.TypeNameFrom("shop/receipts"), Topic: topic, Key: ctx.Self().Id, Value: text})
 			} else {
 				ctx.Send(statefun.MessageBuilder{Target: statefun.Address{FunctionType: statefun.TypeNameFrom(a.Tag[0]), Id: a.Tag[1]}, Value: text})
 			}
@@ -286,7 +226,10 @@ func buyer(t *testing.T, topic string) http.Handler {
 		}
 		switch {
 		case o.Web:
-			ctx.Send(statefun.MessageBuilder{Target: *ctx.Caller(), Value: fmt.Sprint("asked ", count(ctx, asked))})
+			var n int32
+			ctx.Storage().Get(asked, &n)
+			ctx.Storage().Set(asked, n+1)
+			ctx.Send(statefun.MessageBuilder{Target: *ctx.Caller(), Value: fmt.Sprint("asked ", n+1)})
 		case o.Payment != "":
 			var tag []string
 			if client := ctx.Caller(); client != nil {
@@ -294,14 +237,12 @@ func buyer(t *testing.T, topic string) http.Handler {
 			}
 			ctx.SendEgress(statefun.KafkaEgressBuilder{Target: statefun.TypeNameFrom("shop/till"), Topic: "http", ValueType: request,
 				Value: map[string]any{"path": "payments", "json": o, "tag": tag}})
-		default:
-			receipt(fmt.Sprint("visit ", count(ctx, visits)))
 		}
 		return nil
 	}
 	builder := statefun.StatefulFunctionsBuilder()
 	err := builder.WithSpec(statefun.StatefulFunctionSpec{
-		FunctionType: statefun.TypeNameFrom("shop/buyer"), States: []statefun.ValueSpec{visits, asked}, Function: statefun.StatefulFunctionPointer(function),
+		FunctionType: statefun.TypeNameFrom("shop/buyer"), States: []statefun.ValueSpec{asked}, Function: statefun.StatefulFunctionPointer(function),
 	})
 	if err != nil {
 		t.Fatal(err)

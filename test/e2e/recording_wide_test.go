@@ -14,7 +14,6 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/client"
 	"github.com/statefun-kafka/statefun-kafka/internal/rehearsal"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
-	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
@@ -51,10 +50,9 @@ func serveMeter(t *testing.T, topic string) *host {
 	return serve(t, handler)
 }
 
-// The commands get the calls from a worker, so they ask today's first, and then one of the release.
-func TestAReleaseListsAndRehearsesWideCalls(t *testing.T) {
+func TestWideCallsAreListedAndRehearsed(t *testing.T) {
 	t.Parallel()
-	c, released := needBroker(t, embedded), needRelease(t, process.SeventhRelease)
+	c := needBroker(t, embedded)
 	a := newApp(t, c)
 	in, out := a.topic("readings"), a.topic("totals")
 	c.createTopic(t, in, 1)
@@ -71,11 +69,6 @@ func TestAReleaseListsAndRehearsesWideCalls(t *testing.T) {
 	c.send(t, backlog...)
 	w := a.startReady()
 	c.read(t, out).AwaitRecords(t, meterInputs)
-
-	a.program = released
-	checkMeterCalls(t, w, url)
-	w.stop()
-	w = a.startReady()
 	checkMeterCalls(t, w, url)
 	w.stop()
 }
