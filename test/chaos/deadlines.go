@@ -72,7 +72,7 @@ spec:
 
 // setsTimers reports whether the suite sets the module's keys about timers. A program of another version may not know them, and keeps its defaults.
 func (o *options) setsTimers() bool {
-	return o.Earlier == "" && o.Worker == "" && !slices.ContainsFunc(o.Settings, func(s string) bool { return strings.HasPrefix(s, "timersWait") })
+	return o.Worker == "" && !slices.ContainsFunc(o.Settings, func(s string) bool { return strings.HasPrefix(s, "timersWait") })
 }
 
 // work begins cases until the load and the faults are over.
@@ -120,20 +120,11 @@ func (d *deadlines) check(ctx context.Context, a audit.Application, f *figures) 
 	if err := r.cluster.persist(ctx, func(ctx context.Context) error { return a.Read(ctx, r.topic(timed.Results), d.Add) }); err != nil {
 		return err
 	}
-	mayBeOlder := r.options.Earlier != "" || r.options.Worker != ""
-	d.MailboxRefused = mayBeOlder && r.fleet.countLines(`continues","held_back":"messages between functions"`) > 0
-	if d.MailboxRefused {
-		r.note("an older worker has held messages back, so timers may have overtaken records of other partitions")
-	}
 	report := d.Check()
 	for _, finding := range slices.Concat(report.Wrong, report.Unproven) {
 		r.violate("deadline", "%s", finding)
 	}
 	f.Unpaid = report.Unpaid
-	if r.options.Earlier != "" {
-		r.note("timers have overtaken %d records, which is no violation: an earlier version may fire timers by the clock", len(report.Overtaken))
-		return nil
-	}
 	for _, finding := range report.Overtaken {
 		r.violate(string(audit.RuleOvertaken), "%s", finding)
 	}

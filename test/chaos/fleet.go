@@ -30,7 +30,7 @@ type slot struct {
 	folder  string
 	proxies brokerProxies
 	brokers string // the bootstrap addresses of its next start
-	older   bool   // runs the program of an earlier version
+	older   bool   // runs the program of --earlier
 	worker  *child // nil before the first start and after a wanted end
 	size    string // of its disk; empty: as large as it gets
 	began   time.Time
@@ -131,9 +131,8 @@ func (f *fleet) launch(s *slot, log, folder, name string, change func(*exec.Cmd)
 	}
 	if s.older {
 		program = f.run.options.Earlier
-	} else {
-		args = append(args, "--admin-advertise", way.Addr())
 	}
+	args = append(args, "--admin-advertise", way.Addr())
 	args = append(args, "--admin-addr", way.admin, "--module", f.module, "--brokers", s.brokers, "--application-id", f.run.id, "--state-dir", folder,
 		"--log-level", f.run.options.LogLevel)
 	if name != "" {

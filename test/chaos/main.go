@@ -105,8 +105,8 @@ func (o *options) check() error {
 		return fmt.Errorf("--functions is %q, want %s or %s", o.Functions, functionsGo, functionsPython)
 	case o.Functions == functionsPython && o.Fleet != fleetCommand: // functions of embedded programs write to a sink, which the SDK cannot
 		return fmt.Errorf("--functions %s needs --fleet %s", functionsPython, fleetCommand)
-	case o.Workflows && (o.Functions != functionsPython || o.Earlier != ""):
-		return fmt.Errorf("--workflows needs --functions %s, and no --earlier", functionsPython)
+	case o.Workflows && o.Functions != functionsPython:
+		return fmt.Errorf("--workflows needs --functions %s", functionsPython)
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ func parseFlags(arguments []string) (o options, err error) {
 	flags.StringVar(&o.Fleet, "fleet", fleetBoth, "what workers are: command, embedded (programs with Go functions, an ingress from Go and a sink), or both, run by run")
 	flags.StringVar(&o.Functions, "functions", functionsGo, "SDK of the function process: go, the official one, or python, this project's")
 	flags.StringVar(&o.Worker, "worker", "", "the worker's program; default: built from this repository")
-	flags.StringVar(&o.Earlier, "earlier", "", "program of an earlier version, which every second worker runs; no operator then, because it may lack the admin API")
+	flags.StringVar(&o.Earlier, "earlier", "", "program of the previous release, which every second worker runs")
 	flags.StringVar(&o.Dir, "dir", "", "where to make the folder of logs and data; default: the system's")
 	flags.StringVar(&o.Output, "output", "text", "text or json; progress goes to standard error")
 	flags.StringVar(&o.LogLevel, "log-level", "info", "of the workers")

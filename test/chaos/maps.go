@@ -57,12 +57,7 @@ func (m *mapLoad) produce(ctx context.Context, records []*kgo.Record) {
 	}
 }
 
-// catchUp is awaitResults, unless commands may wait at an earlier version.
-func (m *mapLoad) catchUp(ctx context.Context) bool {
-	return m.run.options.Earlier != "" || m.awaitResults(ctx)
-}
-
-// finish upgrades the workers of an earlier version, which must have kept all commands and entries.
+// finish upgrades the workers of the previous release, which must have kept all entries.
 // Then it reads all maps, and reports whether each command has its results.
 func (m *mapLoad) finish(ctx context.Context) bool {
 	if !m.run.plan.Maps {

@@ -24,7 +24,6 @@ import (
 // once, and none that is refused.
 type operator struct {
 	run    *run
-	away   bool       // does nothing
 	random *rand.Rand // of the one goroutine that works
 	n      int
 	client http.Client
@@ -62,7 +61,7 @@ const (
 
 func newOperator(r *run) *operator {
 	return &operator{
-		run: r, away: r.options.Earlier != "", random: rand.New(rand.NewPCG(r.plan.Seed, 0x09e7a704)), memos: map[string][]string{}, late: map[string][]string{},
+		run: r, random: rand.New(rand.NewPCG(r.plan.Seed, 0x09e7a704)), memos: map[string][]string{}, late: map[string][]string{},
 		paused: map[string]bool{}, unsure: map[string]bool{}, ledger: map[string]tally{}, client: *asking,
 		pausedFunctions: map[string]bool{},
 	}
@@ -73,9 +72,6 @@ func (o *operator) own() string { return fmt.Sprint(ownPrefix, o.random.IntN(ope
 
 // work makes changes until the load ends.
 func (o *operator) work(loading, ctx context.Context) {
-	if o.away {
-		return
-	}
 	for process.Pause(loading, time.Duration(20+o.random.IntN(100))*time.Millisecond) {
 		o.n++
 		switch o.random.IntN(12) {
@@ -189,9 +185,6 @@ func (o *operator) resumeFunction(ctx context.Context, fn string) {
 
 // finish ends what he has begun once the faults are over: nothing is paused, and every poisonous message is dealt with.
 func (o *operator) finish(ctx context.Context) {
-	if o.away {
-		return
-	}
 	ctx, cancel := o.run.whileWorking(ctx)
 	defer cancel()
 	o.client.Timeout = hangLimit // no worker is frozen any more, but the machine may be busy

@@ -122,9 +122,6 @@ func (o *operator) worker() string {
 
 // check compares what the application has left behind with what the operator was told.
 func (o *operator) check(ctx context.Context, a audit.Application, e *audit.Evidence, list []history.Entry) error {
-	if o.away {
-		return nil
-	}
 	e.Memos = o.memos
 	for _, p := range o.poisons {
 		e.Skipped = append(e.Skipped, p.id)

@@ -63,7 +63,6 @@ func (f *fleet) removals() (all, alive int, err error) {
 	ways := map[string]*child{}
 	for _, c := range f.launched {
 		ways["http://"+c.peers.Addr()] = c
-		ways["http://"+c.peers.admin] = c // an earlier version advertises no other address
 	}
 	for _, by := range f.launched {
 		log, err := os.ReadFile(by.Log)

@@ -189,7 +189,7 @@ func (r *run) settle(ctx context.Context) (figures, error) {
 		return figures{}, err
 	}
 	r.note("%d records of the load were cut off", gone)
-	complete := r.trips.finish(ctx) && r.awaitAll(ctx, "the load") && r.maps.catchUp(ctx) && r.injectIsolated(ctx) && r.deadlines.finish(ctx)
+	complete := r.trips.finish(ctx) && r.awaitAll(ctx, "the load") && r.maps.awaitResults(ctx) && r.injectIsolated(ctx) && r.deadlines.finish(ctx)
 	if complete {
 		process.Pause(ctx, time.Until(r.entries.lastDue(r.expected(), r.began.Add(r.options.Load/2)).Add(lateSlack)))
 		for _, f := range r.plan.Faults {

@@ -75,9 +75,6 @@ func (r *run) checkStatus(ctx context.Context) statusCheck {
 
 // expectHealthy waits until status --check passes. No fault may be under way.
 func (r *run) expectHealthy(ctx context.Context) {
-	if r.operator.away {
-		return
-	}
 	var last statusCheck
 	if wait.Eventually(ctx, func() bool {
 		last = r.checkStatus(ctx)
@@ -125,7 +122,7 @@ type standstill []statusCheck
 // watchStatus makes checks whenever the output stands still, under any fault, until ctx ends.
 func (r *run) watchStatus(ctx context.Context) (all []standstill) {
 	var current standstill
-	for seen, acknowledged := 0, int64(0); !r.operator.away && process.Pause(ctx, checkPause); {
+	for seen, acknowledged := 0, int64(0); process.Pause(ctx, checkPause); {
 		if n := r.entries.count(); n > seen {
 			all, current = append(all, current), nil
 			seen, acknowledged = n, r.acknowledged.Load()

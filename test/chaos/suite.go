@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
@@ -104,11 +103,6 @@ func (s *suite) plan(n int, k kind) plan {
 	}
 	if len(s.options.Settings) > 0 {
 		p.Standbys = 0 // whoever gives settings gives all of them
-	}
-	if s.options.Earlier != "" {
-		p.Service, p.Web = false, false // its module knows neither
-		// An earlier version does not keep the promises that these faults test.
-		p.Faults = slices.DeleteFunc(p.Faults, plannedFault.isolated)
 	}
 	return p
 }

@@ -66,37 +66,35 @@ func namesSideBySide(l lab) {
 
 func TestOnceTakesTurnsWithReleasedServers(t *testing.T) {
 	postgres := urlOf(debian.RunPostgres(t))
-	for _, release := range process.ReleasesSince(process.EighthRelease) {
-		program := buildTurn(t, release)
-		for driver, url := range map[string]string{"pgx": postgres, "sqlite": filepath.Join(t.TempDir(), "db")} {
-			t.Run(release+"/"+driver, func(t *testing.T) {
-				l := newLab(t, driver, url)
-				released := func(r *http.Request) {
-					t.Helper()
-					cmd := exec.CommandContext(t.Context(), program, driver, url)
-					cmd.Stdin = r.Body
-					if out, err := cmd.CombinedOutput(); err != nil {
-						t.Fatalf("%v: %s", err, out)
-					}
+	program := buildTurn(t)
+	for driver, url := range map[string]string{"pgx": postgres, "sqlite": filepath.Join(t.TempDir(), "db")} {
+		t.Run(driver, func(t *testing.T) {
+			l := newLab(t, driver, url)
+			released := func(r *http.Request) {
+				t.Helper()
+				cmd := exec.CommandContext(t.Context(), program, driver, url)
+				cmd.Stdin = r.Body
+				if out, err := cmd.CombinedOutput(); err != nil {
+					t.Fatalf("%v: %s", err, out)
 				}
-				released(span("t/a:in", 0, 3))
-				l.call(l.store, span("t/a:in", 2, 5), 200)
-				released(span("t/a:in", 0, 6))
-				l.call(l.store, span("in", 4, 7), 200) // The topic has another name now.
-				l.call(l.store, span("in", 0, 4), 200)
-				released(span("in", 0, 8))
-				released(span("t/a:in", 0, 6))
-				l.call(l.store, span("t/a:in", 0, 9), 200)
-				released(span("t/a:in", 0, 10))
-				l.has("0 1 2 3 4 5 6 7 8 9")
-			})
-		}
+			}
+			released(span("t/a:in", 0, 3))
+			l.call(l.store, span("t/a:in", 2, 5), 200)
+			released(span("t/a:in", 0, 6))
+			l.call(l.store, span("in", 4, 7), 200) // The topic has another name now.
+			l.call(l.store, span("in", 0, 4), 200)
+			released(span("in", 0, 8))
+			released(span("t/a:in", 0, 6))
+			l.call(l.store, span("t/a:in", 0, 9), 200)
+			released(span("t/a:in", 0, 10))
+			l.has("0 1 2 3 4 5 6 7 8 9")
+		})
 	}
 }
 
-func buildTurn(t *testing.T, release string) (program string) {
+func buildTurn(t *testing.T) (program string) {
 	t.Helper()
-	module, program := filepath.Join(process.Unpack(t, "../..", release), "test", "database"), filepath.Join(t.TempDir(), "turn")
+	module, program := filepath.Join(process.Unpack(t, "../..", process.Previous), "test", "database"), filepath.Join(t.TempDir(), "turn")
 	if err := os.CopyFS(filepath.Join(module, "turn"), os.DirFS("testdata/turn")); err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import multiprocessing
 import os
 import sys
 from collections.abc import Iterator
-from contextlib import contextmanager, nullcontext, suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from itertools import cycle
 from multiprocessing.synchronize import Event
@@ -93,15 +93,13 @@ def showing_profiles(urls: list[str]) -> Iterator[None]:
         sys.exit("no forked process has got an answer, so the forks have proven nothing")
 
 
-async def deliver(client: AsyncClient, id: str, message: Any, places: asyncio.Semaphore, only_commit: bool) -> None:
+async def deliver(client: AsyncClient, id: str, message: Any, places: asyncio.Semaphore) -> None:
     """An outage can last longer than the client's time-out. The key of the error then makes the next try safe."""
     run, key = client.workflow(order, id), None
     while True:
         try:
             async with places:
-                if only_commit:
-                    await client.send(order, id, message, key=key)
-                elif isinstance(message, Place):
+                if isinstance(message, Place):
                     await run.start(message, key=key)
                 else:
                     await run.signal(message, key=key, before_start=True)
@@ -112,7 +110,7 @@ async def deliver(client: AsyncClient, id: str, message: Any, places: asyncio.Se
             await asyncio.sleep(0.5)
 
 
-async def main(urls: list[str], only_commit: bool) -> None:
+async def main(urls: list[str]) -> None:
     lines, places = asyncio.StreamReader(), asyncio.Semaphore(64)
     await asyncio.get_running_loop().connect_read_pipe(lambda: asyncio.StreamReaderProtocol(lines), sys.stdin)
     async with AsyncClient(app, urls, timeout=10) as one, AsyncClient(app, urls[::-1], timeout=10) as other, asyncio.TaskGroup() as tasks:
@@ -120,13 +118,12 @@ async def main(urls: list[str], only_commit: bool) -> None:
         async for line in lines:
             action, id, *rest = line.decode().split()
             message = Place(int(rest[0]), *rest[1:]) if action == "place" else Return()
-            tasks.create_task(deliver(next(clients), id, message, places, only_commit))
+            tasks.create_task(deliver(next(clients), id, message, places))
 
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser()
     parser.add_argument("urls", nargs="+")
-    parser.add_argument("--only-commit", action="store_true", help="for versions up to 0.5.0, which do not say that a start is accepted")
     options = parser.parse_args()
-    with nullcontext() if options.only_commit else showing_profiles(options.urls):
-        asyncio.run(main(options.urls, options.only_commit))
+    with showing_profiles(options.urls):
+        asyncio.run(main(options.urls))

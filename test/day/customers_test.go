@@ -51,9 +51,6 @@ type customers struct {
 
 func newCustomers(s *site) *customers {
 	cmd := exec.Command(s.backendPython, "-B", "backend.py", "http://"+s.webAddresses[0], "http://"+s.webAddresses[1])
-	if *workerRelease != "" || *sdkRelease != "" {
-		cmd.Args = append(cmd.Args, "--only-commit")
-	}
 	cmd.Env = append(cmd.Environ(), "PYTHONPATH="+root+"/python/src", "no_proxy=*")
 	input, err := cmd.StdinPipe()
 	must(s.t, err)

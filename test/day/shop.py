@@ -8,7 +8,6 @@ Steps write their effects to effects.jsonl, and the test steers them with files 
 """
 
 import asyncio
-import inspect
 import json
 import os
 import signal
@@ -36,11 +35,6 @@ settings.configure(DATABASES={"default": {"ENGINE": "django.db.backends.postgres
 django.setup()
 
 app = sf.App("shop")
-
-
-def if_known(decorator: Callable[..., Any], **options: int) -> dict[str, int]:
-    """Leaves out the options that a released SDK lacks, so that the day runs on that SDK too."""
-    return {name: value for name, value in options.items() if name in inspect.signature(decorator).parameters}
 
 
 def effect(step: str, order: str, **amounts: int) -> None:
@@ -166,7 +160,7 @@ def engrave(order: str) -> str:
     return "engraved"
 
 
-@app.step(attempts=1, **if_known(app.step, losses=2))
+@app.step(attempts=1, losses=2)
 def scan(order: str) -> str:
     effect("scan", order)
     if steered("scanner-crashes"):
@@ -202,11 +196,7 @@ def order_of(edition: int) -> Callable[..., Any]:
 
 
 EARLIER = {n: order_of(n) for n in reversed(EDITIONS) if n != EDITION}
-VERSIONS: dict[str, Any] = {"version": EDITION, "earlier": EARLIER}
-if "Mapping" not in str(inspect.signature(app.workflow).parameters["earlier"]):  # SDKs up to 0.6.0 take only a list.
-    VERSIONS = {"earlier": list(EARLIER.values()), **if_known(app.workflow, version=len(EDITIONS))}
-
-app.workflow("order", signals=[Return], web=[Place, Return], **VERSIONS)(order_of(EDITION))
+app.workflow("order", signals=[Return], web=[Place, Return], version=EDITION, earlier=EARLIER)(order_of(EDITION))
 
 if __name__ == "__main__":
     with connection.schema_editor() as editor:

@@ -94,9 +94,6 @@ func (s *site) pythonCommand(args ...string) *exec.Cmd {
 }
 
 func (s *site) moduleCommand(args ...string) *exec.Cmd {
-	if *workerRelease != "" || *sdkRelease != "" { // up to 0.5.0, only a Kafka ingress names the application
-		args = append(args, "--application-id", "shop")
-	}
 	return exec.Command(s.worker, append(args, "--module", s.module, "--brokers", s.brokers)...)
 }
 

@@ -1,8 +1,6 @@
 package kubernetes
 
 import (
-	"os/exec"
-	"path/filepath"
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
@@ -23,19 +21,12 @@ func TestHelm(t *testing.T) {
 	c.run(t, "install", installAndOperate)
 	c.run(t, "interrupted", repeatAnInterruptedInstall)
 	c.run(t, "released-cart", upgradeTheReleasedCart)
-	// The oldest chart lacks the most values, and users upgrade from the newer ones.
-	for _, commit := range append([]string{process.SecondRelease}, process.ReleasesSince(process.SixthRelease)...) {
-		c.run(t, "reuse-values-of-"+commit, func(n *namespace) { reuseValues(n, commit) })
-	}
+	c.run(t, "reuse-values", reuseValues)
 }
 
-// released returns a folder with the charts and the examples of a release.
-func released(t *testing.T, commit string) string {
-	folder := t.TempDir()
-	archive := filepath.Join(folder, "release.tar")
-	output(t, exec.Command("git", "-C", root, "archive", "--output", archive, commit, "charts", "examples"))
-	output(t, exec.Command("tar", "-xf", archive, "-C", folder))
-	return folder
+// released returns a folder with the charts and the examples of the previous release.
+func released(t *testing.T) string {
+	return process.Unpack(t, root, process.Previous, "charts", "examples")
 }
 
 // expectIdentity checks the latest topics job, and that the workers' account has outlasted the hooks.
@@ -87,7 +78,7 @@ func repeatAnInterruptedInstall(n *namespace) {
 }
 
 func upgradeTheReleasedCart(n *namespace) {
-	old := released(n.t, process.FifthRelease)
+	old := released(n.t)
 	oldValues := "--values=" + old + "/examples/cart-python/values.yaml"
 	n.helm("install", "cart", old+"/charts/statefun-kafka", oldValues, module, identity)
 	account := n.kubectl("get", "serviceaccount/cart", "--output=jsonpath={.metadata.uid}")
@@ -95,18 +86,18 @@ func upgradeTheReleasedCart(n *namespace) {
 	const probe = "{..livenessProbe.tcpSocket.port}{..livenessProbe.httpGet.path}"
 	n.helm("upgrade", "cart", chart, oldValues, module, identity)
 	n.expectIdentity("cart")
-	n.expect("deployment/cart-functions", probe, "functions")
-	n.helm("upgrade", "cart", chart, values, module, identity)
 	n.expect("deployment/cart-functions", probe, "/")
+	n.helm("upgrade", "cart", chart, values, module, identity, "--set=functions.healthPath=")
+	n.expect("deployment/cart-functions", probe, "functions")
 	n.helm("rollback", "cart", "1")
-	n.expect("deployment/cart-functions", probe, "")
+	n.expect("deployment/cart-functions", probe, "/")
 	// A new account of the same name would have invalidated the tokens of running workers.
 	n.expect("serviceaccount/cart", "{.metadata.uid}", account)
 }
 
 // With --reuse-values the templates get the defaults of the old chart, and none of the new one.
-func reuseValues(n *namespace, commit string) {
-	n.helm("install", "cart", released(n.t, commit)+"/charts/statefun-kafka", module, identity, "--set=fullnameOverride=cart,networkPolicy.enabled=true")
+func reuseValues(n *namespace) {
+	n.helm("install", "cart", released(n.t)+"/charts/statefun-kafka", module, identity, "--set=fullnameOverride=cart,networkPolicy.enabled=true")
 	n.helm("upgrade", "cart", chart, "--reuse-values")
 	n.helm("upgrade", "cart", chart, "--reuse-values",
 		"--set=topics.create=true,web.enabled=true,functions.enabled=true,functions.image.repository=cart,functions.image.tag=1")

@@ -2,12 +2,9 @@ package sdks
 
 import (
 	"fmt"
-	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/debian"
-	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 )
 
 func TestPythonsOnceNeitherLosesNorDoublesARow(t *testing.T) {
@@ -16,11 +13,7 @@ func TestPythonsOnceNeitherLosesNorDoublesARow(t *testing.T) {
 	}
 	t.Parallel()
 	port := fmt.Sprint("DATABASE_PORT=", debian.RunPostgres(t).Port)
-	var released []string
-	for _, release := range process.ReleasesSince(process.EighthRelease) {
-		released = append(released, filepath.Join(process.Unpack(t, "../..", release, "python/src"), "python", "src"))
-	}
 	cmd := withLibraries(t, port, "-m", "pytest", "-q", "-p", "no:cacheprovider", "databases")
-	cmd.Env = append(cmd.Env, "RELEASED_SDKS="+strings.Join(released, string(filepath.ListSeparator)))
+	cmd.Env = append(cmd.Env, releasedSDK(t))
 	outputOf(t, cmd)
 }

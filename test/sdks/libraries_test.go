@@ -29,6 +29,12 @@ func withLibraries(t *testing.T, env string, args ...string) *exec.Cmd {
 	return cmd
 }
 
+// releasedSDK is the variable that names a folder with the Python package of the previous release.
+func releasedSDK(t *testing.T) string {
+	t.Helper()
+	return "RELEASED_SDK=" + process.Unpack(t, "../..", process.Previous+":python/src")
+}
+
 func outputOf(t *testing.T, cmd *exec.Cmd) []byte {
 	t.Helper()
 	cmd.Stderr = t.Output()
@@ -44,11 +50,7 @@ func TestStepsReturnTheValuesOfLibraries(t *testing.T) {
 		t.Skip("runs processes; not with -short")
 	}
 	t.Parallel()
-	released := t.TempDir()
-	packed := filepath.Join(released, "sources.tar")
-	outputOf(t, exec.Command("git", "-C", "../..", "archive", "--output", packed, process.FifthRelease+":python/src"))
-	outputOf(t, exec.Command("tar", "-xf", packed, "-C", released))
-	outputOf(t, withLibraries(t, "RELEASED_SDK="+released, "-m", "pytest", "-q", "-p", "no:cacheprovider", "libraries"))
+	outputOf(t, withLibraries(t, releasedSDK(t), "-m", "pytest", "-q", "-p", "no:cacheprovider", "libraries"))
 }
 
 // databaseShop is libraries/shop.py with a broker, a worker and PostgreSQL.

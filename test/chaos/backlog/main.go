@@ -3,8 +3,8 @@
 //
 // With kills and outages, each id must have the output that it has in the undisturbed run. With wrong
 // clocks the results may differ, but nothing may stall, be lost, or pass an earlier record of its
-// partition. Further runs read the histories of random programs, also beside a worker of each release
-// from 0.6.0 on. The last run passes a backlog between a worker that makes wide calls and one of 0.7.0.
+// partition. Further runs read the histories of random programs, also beside a worker of the previous
+// release. The last run passes a backlog of wide calls between such a worker and one of this version.
 package main
 
 import (
@@ -34,7 +34,7 @@ type trial struct {
 	name                string
 	faults, wrongClocks bool
 	programs            bool // random ones, in place of the stories
-	mixed               bool // the first worker is an earlier version
+	mixed               bool // the first worker is of the previous release
 	wide                bool // see wideRun
 }
 
@@ -51,7 +51,7 @@ func main() {
 	flag.StringVar(&o.brokers, "brokers", "", "address of a broker; default: a Kafka of its own")
 	flag.StringVar(&o.order, "order", "time", "backlogOrder; with arrival, the run with faults fails")
 	flag.StringVar(&o.only, "only", "", "one run: undisturbed, faults, clocks, programs, mixed or wide")
-	flag.StringVar(&o.earlier, "earlier", "", "the other program of the runs mixed and wide; default: releases, built from the history")
+	flag.StringVar(&o.earlier, "earlier", "", "the other program of the runs mixed and wide; default: the previous release, built from the history")
 	flag.Parse()
 	o.seed = cmp.Or(o.seed, uint64(time.Now().UnixMilli()))
 	if err := o.play(); err != nil {
@@ -93,12 +93,14 @@ func (o *options) play() (err error) {
 	return errors.Join(results...)
 }
 
-func (o *options) playTrial(ctx context.Context, t trial) error {
+func (o *options) playTrial(ctx context.Context, t trial) (err error) {
+	if t.mixed && o.earlier == "" {
+		if o.earlier, err = process.BuildReleased(ctx, ".", process.Previous); err != nil {
+			return err
+		}
+	}
 	if t.wide {
 		return o.playWide(ctx, t)
-	}
-	if t.mixed && o.earlier == "" {
-		return o.playBesideReleases(ctx, t)
 	}
 	if t.programs {
 		return o.playPrograms(ctx, t)

@@ -19,21 +19,6 @@ import (
 // programsOfAKind is how many random programs share the application of a run.
 const programsOfAKind = 50
 
-// playBesideReleases plays the random programs beside each release that knows backlogOrder.
-func (o *options) playBesideReleases(ctx context.Context, t trial) (err error) {
-	for _, release := range process.ReleasesSince(process.SixthRelease) {
-		beside, named := *o, t
-		named.name += "-" + release
-		if beside.earlier, err = process.BuildReleased(ctx, ".", release); err != nil {
-			return err
-		}
-		if err := beside.playPrograms(ctx, named); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // playPrograms makes a run for each of the four kinds of random programs.
 func (o *options) playPrograms(ctx context.Context, t trial) error {
 	for i := range uint64(4) {
@@ -82,7 +67,7 @@ func (r *run) playGroup(ctx context.Context, g programs.Group) error {
 		return err
 	}
 	await(func() bool { return g.Audit(r.outputs) == nil })
-	if err := r.finish(ctx); err != nil || r.mixed { // the order is promised only when all workers are upgraded
+	if err := r.finish(ctx); err != nil {
 		return errors.Join(err, g.Audit(r.outputs))
 	}
 	return g.CheckAfterRestarts(r.outputs)

@@ -34,22 +34,15 @@ const (
 	newer
 )
 
-// A wideRun passes one backlog back and forth between a worker that makes wide calls and one that cannot.
+// A wideRun passes one backlog back and forth between the workers of two versions, in wide calls.
 type wideRun struct {
 	*run
 	reached [wideIDs]atomic.Int64 // the latest step that the function has got
 	hurry   atomic.Bool
 }
 
-// playWide makes that run beside the last release without wide calls.
-func (o *options) playWide(ctx context.Context, t trial) (err error) {
-	beside := *o
-	if o.earlier == "" {
-		if beside.earlier, err = process.BuildReleased(ctx, ".", process.SeventhRelease); err != nil {
-			return err
-		}
-	}
-	began, r := time.Now(), &wideRun{run: beside.newRun(t)}
+func (o *options) playWide(ctx context.Context, t trial) error {
+	began, r := time.Now(), &wideRun{run: o.newRun(t)}
 	if err := r.play(ctx); err != nil {
 		return fmt.Errorf("%s: %w", t.name, err)
 	}

@@ -23,9 +23,6 @@ const fewestProven = 3
 type Checker struct {
 	// WholeApplication says that timers wait for the records of all functions. Only then must a relayed payment come before its timer.
 	WholeApplication bool
-	// MailboxRefused says that an older worker has held messages back because the mailbox topic refused
-	// them. Timers do not wait for those, so only records that stay in their partition must come first.
-	MailboxRefused bool
 
 	mu      sync.Mutex
 	records []record // by the number of the event
@@ -127,9 +124,6 @@ func (c *Checker) Check() Report {
 }
 
 func (c *Checker) promised(function statefun.TypeName) bool {
-	if c.MailboxRefused {
-		return function == coPartitioned
-	}
 	return function != relayed || c.WholeApplication
 }
 

@@ -45,7 +45,7 @@ func TestTheCheckerJudgesOnlyByWhatIsProven(t *testing.T) {
 	}
 }
 
-func TestARefusingMailboxExcusesOnlyRecordsThatCross(t *testing.T) {
+func TestARecordBehindItsTimerIsFoundInEachApplication(t *testing.T) {
 	for _, a := range applications {
 		order := Case{Function: a.function, ID: "o", Due: 1000}
 		checker := Checker{WholeApplication: true}
@@ -54,11 +54,8 @@ func TestARefusingMailboxExcusesOnlyRecordsThatCross(t *testing.T) {
 			checker.acknowledge(number, topic, time.UnixMilli(0), nil)
 			checker.results = append(checker.results, result{Case: order, Numbers: []int{number}, At: order.Due})
 		}
-		for _, refused := range []bool{false, true} {
-			checker.MailboxRefused = refused
-			if got, want := len(checker.Check().Overtaken) > 0, !refused || a.function == coPartitioned; got != want {
-				t.Errorf("%s, refused %v: overtaken is %v, want %v", a.function, refused, got, want)
-			}
+		if len(checker.Check().Overtaken) == 0 {
+			t.Errorf("%s: no record counts as overtaken", a.function)
 		}
 	}
 }

@@ -32,11 +32,8 @@ const (
 	till       statefun.TypeName = Namespace + "/till"
 )
 
-// coPartitioned is the only function whose records never go through the mailbox topic.
-const coPartitioned statefun.TypeName = Namespace + "/deadline"
-
 var applications = []application{
-	{function: coPartitioned, topics: []string{Orders, Payments}},
+	{function: Namespace + "/deadline", topics: []string{Orders, Payments}},
 	{function: Namespace + "/deadline-narrow", topics: []string{Orders, Narrow}},
 	{function: Namespace + "/deadline-scattered", topics: []string{Orders, Scattered}},
 	{function: Namespace + "/window", topics: []string{Narrow, Payments, Narrow}, windows: true},

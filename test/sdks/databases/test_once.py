@@ -1,4 +1,4 @@
-"""Tries once with the habits of users, on SQLite and on the PostgreSQL at DATABASE_PORT. RELEASED_SDKS lists folders of releases."""
+"""Tries once with the habits of users, on SQLite and on the PostgreSQL at DATABASE_PORT. RELEASED_SDK has the previous release."""
 
 import os
 import re
@@ -209,9 +209,10 @@ def test_no_gap_of_one_ingress_hides_a_record_of_another(database):
     assert database.numbers() == [1, 2, 4, 5, 7, 8, 10, 11]
 
 
-@pytest.mark.parametrize("sdk", os.environ["RELEASED_SDKS"].split(os.pathsep))
 @pytest.mark.parametrize("is_postgres", [False, True])
-def test_servers_of_a_release_take_turns_with_new_ones(sdk, is_postgres):
+def test_servers_of_a_release_take_turns_with_new_ones(is_postgres):
+    sdk = os.environ["RELEASED_SDK"]
+
     def released(name, start, stop):
         arguments = f"postgresql://{SERVER}" if is_postgres else FILE, name, str(start), str(stop)
         subprocess.run([sys.executable, Path(__file__).with_name("turn.py"), *arguments], env=os.environ | {"PYTHONPATH": sdk}, check=True)
