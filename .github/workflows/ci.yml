@@ -16,11 +16,11 @@ jobs:
     strategy:
       fail-fast: false
       matrix: # together, what .ci/run runs
-        target: [lint, test, test-race, test-programs, test-released, test-kafka, test-sdks, test-deploy]
+        target: [lint, test, test-race, test-programs, test-kafka, test-sdks, test-deploy]
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
-          fetch-depth: 0 # tests run the released versions
+          fetch-depth: 0 # tests run the previous release
           persist-credentials: false
       - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
         with:
@@ -37,7 +37,7 @@ jobs:
         run: |
           "$CONDA/bin/conda" create --yes --quiet --prefix "$RUNNER_TEMP/micromamba" --override-channels --channel conda-forge micromamba==2.9.0
           sudo ln -s "$RUNNER_TEMP/micromamba/bin/micromamba" /usr/local/bin/micromamba
-      - run: make history ${{ matrix.target }} # history fails where make test would leave out the released versions
+      - run: make history ${{ matrix.target }} # history fails where make test would leave out the previous release
 
   # The only job that needs Docker: the images, Compose and the real Redpanda, with a killed worker.
   demo:

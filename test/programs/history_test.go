@@ -5,45 +5,40 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"maps"
 	"os"
 	"os/exec"
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 )
 
-const (
-	root       = "../.."
-	modulePath = "github.com/statefun-kafka/statefun-kafka/"
-)
+const root = "../.."
 
 // files are texts by their path.
 type files map[string]string
 
-// history has the files of each release that a test has asked for.
-var history = map[string]files{}
+// previous is what previousFiles has read.
+var previous files
 
-// filesOf gives the Go, Python and Markdown files of a release.
-func filesOf(t *testing.T, release string) files {
+// previousFiles gives the Python and Markdown files of the previous release.
+func previousFiles(t *testing.T) files {
 	t.Helper()
 	process.NeedHistory(t)
-	if known, is := history[release]; is {
-		return known
+	if previous != nil {
+		return previous
 	}
-	packed, err := exec.Command("git", "-C", root, "archive", release, "*.go", "*.py", "*.md").Output()
+	packed, err := exec.Command("git", "-C", root, "archive", process.Previous, "*.py", "*.md").Output()
 	if err != nil {
-		t.Fatalf("git archive %s: %v: this needs the whole history (git fetch --unshallow)", release, err)
+		t.Fatalf("git archive %s: %v: this needs the whole history (git fetch --unshallow)", process.Previous, err)
 	}
 	all := files{}
 	for archive := tar.NewReader(bytes.NewReader(packed)); ; {
 		header, err := archive.Next()
 		if errors.Is(err, io.EOF) {
-			history[release] = all
+			previous = all
 			return all
 		}
 		must(t, err)
@@ -53,34 +48,6 @@ func filesOf(t *testing.T, release string) files {
 			all[header.Name] = string(text)
 		}
 	}
-}
-
-// filesToday gives the Go files of a folder of this tree.
-func filesToday(t *testing.T, folder string) files {
-	t.Helper()
-	names, err := filepath.Glob(filepath.Join(root, folder, "*.go"))
-	must(t, err)
-	all := files{}
-	for _, name := range names {
-		text, err := os.ReadFile(name)
-		must(t, err)
-		all[path.Join(folder, filepath.Base(name))] = string(text)
-	}
-	return all
-}
-
-// only gives the files that keep accepts.
-func (f files) only(keep func(name, text string) bool) files {
-	kept := maps.Clone(f)
-	maps.DeleteFunc(kept, func(name, text string) bool { return !keep(name, text) })
-	return kept
-}
-
-// ofPackage gives the Go files that lie in one of the folders, without tests.
-func (f files) ofPackage(folders ...string) files {
-	return f.only(func(name, _ string) bool {
-		return slices.Contains(folders, path.Dir(name)) && path.Ext(name) == ".go" && !strings.HasSuffix(name, "_test.go")
-	})
 }
 
 // write puts the files into a new folder.

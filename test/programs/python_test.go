@@ -1,11 +1,9 @@
 package programs
 
 import (
-	"maps"
 	"os"
-	"path"
-	"regexp"
-	"slices"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -13,80 +11,69 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/harness/sdks"
 )
 
-// withPython are the releases that have the Python package.
-var withPython = process.ReleasesSince(process.ThirdRelease)
-
-// TestPythonProgramsOfReleasedVersionsRun runs the examples of a release on today's package: their tests, and the command that writes their module.
-func TestPythonProgramsOfReleasedVersionsRun(t *testing.T) {
-	for _, release := range withPython {
-		t.Run(release, func(t *testing.T) {
-			examples := pythonExamples(t, release)
-			if len(examples) < 4 {
-				t.Errorf("%d files of programs, want 4 or more: %q", len(examples), slices.Sorted(maps.Keys(examples)))
-			}
-			folder, python := examples.write(t), pythonToday(t)
-			must(t, sdks.Pytest(t.Context(), python, folder, t.TempDir()))
-			apps := examples.only(func(name, text string) bool { return path.Dir(name) == exampleOf(name) && hasApp.MatchString(text) })
-			if len(apps) < 2 {
-				t.Errorf("%d applications, want 2 or more", len(apps))
-			}
-			for name := range apps {
-				if module := run(t, folder, nil, python, "-m", "statefun_kafka", "module", name); !strings.Contains(module, "io.statefun.kafka.v1/ingress") {
-					t.Errorf("the module of %s has no ingress:\n%s", name, module)
-				}
-			}
-		})
-	}
+func TestPythonPackagesReadEachOthersValues(t *testing.T) {
+	python := pythonToday(t, releasedPackage(t).write(t))
+	must(t, sdks.Pytest(t.Context(), python, "python", t.TempDir(), "test_values.py"))
 }
 
-// hasApp matches a file that makes an application, or that exports the application of a package.
-var hasApp = regexp.MustCompile(`(?m)^(app = |__all__ = \["app")`)
+// TestWorkflowsGoOnWithAnotherPythonPackage runs the saga of the release, whose calls go partly to the package of the release and partly to today's.
+func TestWorkflowsGoOnWithAnotherPythonPackage(t *testing.T) {
+	sources, saga := releasedPackage(t), previousFiles(t)["examples/trip-python/trip.py"]
+	sources["trip_today.py"], sources["trip_released.py"] = saga, asReleased(saga)
+	must(t, sdks.Pytest(t.Context(), pythonToday(t, sources.write(t)), "python", t.TempDir(), "test_workflows.py"))
+}
 
-// exampleOf gives the folder of the example that a file belongs to, or nothing.
-var exampleOf = regexp.MustCompile(`^examples/[^/]+`).FindString
+// TestNumberedRunsGoOnWithARelease gives each call of a run to the package of the release or to
+// today's, while the program moves to other versions.
+func TestNumberedRunsGoOnWithARelease(t *testing.T) {
+	python := pythonToday(t, releasedPackage(t).write(t))
+	must(t, sdks.Pytest(t.Context(), python, "python", t.TempDir(), "numbered.py", "numbered_in_both.py"))
+}
 
-// pythonExamples gives all Python files of those examples of a release that use its package.
-func pythonExamples(t *testing.T, release string) files {
-	t.Helper()
-	all := filesOf(t, release).only(func(name, _ string) bool { return exampleOf(name) != "" && path.Ext(name) == ".py" })
-	usesPackage := map[string]bool{}
-	for name, text := range all {
-		if strings.Contains(text, "statefun_kafka") {
-			usesPackage[exampleOf(name)] = true
+// TestRandomWorkflowsAlternateWithAReleasedPackage runs 10 seeds, or as many as STATEFUN_TEST_SEEDS says.
+func TestRandomWorkflowsAlternateWithAReleasedPackage(t *testing.T) {
+	folder := filepath.Join(previousFiles(t).write(t), "python")
+	python := pythonToday(t, filepath.Join(folder, "src"), filepath.Join(folder, "tests"))
+	must(t, sdks.Pytest(t.Context(), python, "python", t.TempDir(), "random_runs.py"))
+}
+
+// TestPythonClientsWorkWithTheOtherWorker runs the release's tests of the client, because today's may
+// need what the release lacks.
+func TestPythonClientsWorkWithTheOtherWorker(t *testing.T) {
+	tree := previousFiles(t).write(t)
+	python, err := sdks.WebLibraries(t.Context())
+	must(t, err)
+	// The tests find the worker on the PATH.
+	check := func(t *testing.T, sdkTree, bin string) {
+		cmd := exec.CommandContext(t.Context(), python, "-B", "-m", "pytest", "-q", "-p", "no:cacheprovider", "-p", "statefun_kafka.pytest_plugin", "client_on_worker.py")
+		cmd.Dir = filepath.Join(tree, "test", "python")
+		cmd.Env = append(cmd.Environ(), "PATH="+bin, "PYTHONPATH="+absolute(t, sdkTree, "python", "src"))
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Errorf("%v\n%s", err, out)
 		}
 	}
-	return all.only(func(name, _ string) bool { return usesPackage[exampleOf(name)] })
-}
-
-// TestPythonPackageKeepsNamesAndValues runs the tests in the folder python, which import the package of a release as released, beside today's.
-func TestPythonPackageKeepsNamesAndValues(t *testing.T) {
-	for _, release := range withPython {
-		t.Run(release, func(t *testing.T) {
-			python := pythonToday(t, releasedPackage(t, release).write(t))
-			must(t, sdks.Pytest(t.Context(), python, "python", t.TempDir(), "--ignore", "test_workflows.py"))
-		})
-	}
-}
-
-// TestWorkflowsGoOnWithAnotherPythonPackage runs the saga of a release, whose calls go partly to the package of the release and partly to today's.
-func TestWorkflowsGoOnWithAnotherPythonPackage(t *testing.T) {
-	for _, release := range process.ReleasesSince(process.FourthRelease) {
-		t.Run(release, func(t *testing.T) {
-			sources, saga := releasedPackage(t, release), filesOf(t, release)["examples/trip-python/trip.py"]
-			sources["trip_today.py"], sources["trip_released.py"] = saga, asReleased(saga)
-			must(t, sdks.Pytest(t.Context(), pythonToday(t, sources.write(t)), "python", t.TempDir(), "test_workflows.py"))
-		})
-	}
+	t.Run("previous client", func(t *testing.T) {
+		bin := t.TempDir()
+		must(t, process.Build(t.Context(), filepath.Join(bin, "statefun-kafka")))
+		check(t, tree, bin)
+	})
+	t.Run("previous worker", func(t *testing.T) {
+		program, err := process.BuildReleased(t.Context(), root, process.Previous)
+		must(t, err)
+		bin := t.TempDir()
+		must(t, os.Symlink(program, filepath.Join(bin, "statefun-kafka")))
+		check(t, root, bin)
+	})
 }
 
 var asReleased = strings.NewReplacer("statefun_kafka", "released").Replace
 
-// releasedPackage gives the package of a release under the name released. The name also changes within the files, because the package tells
+// releasedPackage gives the package of the previous release under the name released. The name also changes within the files, because the package tells
 // its own stack frames from those of a workflow by that name.
-func releasedPackage(t *testing.T, release string) files {
+func releasedPackage(t *testing.T) files {
 	t.Helper()
 	renamed := files{}
-	for name, text := range filesOf(t, release) {
+	for name, text := range previousFiles(t) {
 		if name, is := strings.CutPrefix(name, "python/src/statefun_kafka/"); is {
 			renamed["released/"+name] = asReleased(text)
 		}

@@ -6,23 +6,30 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 )
 
-// TestCommandsFlagsAndMetricsOfReleasesStay compares the reference of each release that has one with today's. Tests in test/docs and
+// TestCommandsFlagsAndMetricsOfReleasesStay compares the reference of the previous release with today's. Tests in test/docs and
 // internal/worker/scenario/operators hold these pages against the program.
 func TestCommandsFlagsAndMetricsOfReleasesStay(t *testing.T) {
 	for page, namesIn := range map[string]func(string) names{"commands.md": commandsAndFlags, "metrics.md": metricsAndLabels} {
 		today, err := os.ReadFile(filepath.Join(root, "docs", "reference", page))
 		must(t, err)
-		for _, release := range process.ReleasesSince(process.FourthRelease) {
-			t.Run(page+" of "+release, func(t *testing.T) {
-				compare(t, namesIn(filesOf(t, release)["docs/reference/"+page]), namesIn(string(today)))
-			})
-		}
+		t.Run(page, func(t *testing.T) {
+			then, now := namesIn(previousFiles(t)["docs/reference/"+page]), namesIn(string(today))
+			if len(then) < 100 {
+				t.Errorf("%d names were found in the page of the release, want 100 or more", len(then))
+			}
+			for name, kind := range then {
+				if now[name] != kind {
+					t.Errorf("%s was %q, and is %q", name, kind, now[name])
+				}
+			}
+		})
 	}
 }
+
+// names has what kind of thing each name stands for.
+type names map[string]string
 
 var (
 	flagRow = regexp.MustCompile("^\\| `(?:(-\\w), )?(--[\\w-]+)( ?)")

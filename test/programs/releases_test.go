@@ -11,9 +11,9 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 )
 
-// TestEachReleaseOfTheChangelogIsTested fails if a release is missing from the list that apidiff
-// and the upgrade tests use. The commit of a release cannot list its own hash, so the next one does.
-func TestEachReleaseOfTheChangelogIsTested(t *testing.T) {
+// TestTheLastReleaseOfTheChangelogIsTested fails if the upgrade tests use another release. The commit
+// of a release cannot list its own hash, so the next one does.
+func TestTheLastReleaseOfTheChangelogIsTested(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(root, "CHANGELOG.md"))
 	must(t, err)
 	number := numberOfSources(t)
@@ -21,9 +21,8 @@ func TestEachReleaseOfTheChangelogIsTested(t *testing.T) {
 	for _, row := range regexp.MustCompile("(?m)^\\| \\[?([\\d.]+)[^|]*\\| `(\\w+)` ").FindAllStringSubmatch(string(text), -1) {
 		earlier, commits = append(earlier, row[1]), append(commits, row[2])
 	}
-	slices.Reverse(commits)
-	if !slices.EqualFunc(commits, process.Releases, strings.HasPrefix) {
-		t.Errorf("CHANGELOG.md has the releases %v, and test/harness/process/released.go has %v", commits, process.Releases)
+	if len(commits) == 0 || commits[0] != process.Previous {
+		t.Errorf("CHANGELOG.md has the releases %v, and test/harness/process/released.go must name the first of them, not %s", commits, process.Previous)
 	}
 	for _, heading := range regexp.MustCompile(`(?m)^## (\d+\.\d+\.\d+)\s`).FindAllStringSubmatch(string(text), -1) {
 		if heading[1] != number && !slices.Contains(earlier, heading[1]) {

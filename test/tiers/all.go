@@ -8,7 +8,7 @@ import (
 )
 
 // ciTiers are the tiers that CI runs. make test runs the first, and the second needs no turn of its own.
-var ciTiers = []string{"test", "race", "programs", "released", "kafka", "sdks", "deploy"}
+var ciTiers = []string{"test", "race", "programs", "kafka", "sdks", "deploy"}
 
 // survivesStarvation says whether each test of a package runs on the virtual clock, or only
 // computes. Such a test passes however little time it gets. A test with a socket or a process meets

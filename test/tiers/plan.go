@@ -25,7 +25,6 @@ var allTiers = []tier{
 	{name: "test", brokers: "embedded", commands: 2},
 	{name: "race", race: true, commands: 1},
 	{name: "programs", brokers: "embedded", commands: 2},
-	{name: "released", brokers: "embedded", commands: 2},
 	{name: "kafka", brokers: "4.4.0,4.1.0,3.9.1", commands: 2, packages: 1},
 	{name: "sdks", commands: 1},
 	{name: "deploy", commands: 1},

@@ -109,7 +109,7 @@ func TestGoRunsTheTestsAndSubtestsOfATier(t *testing.T) {
 }
 
 func TestAFailureInAnyTierFailsThemAll(t *testing.T) {
-	const table = "[race]\n./...\n[programs]\n./test/a\n[released kafka sdks]\n./test/b\n[deploy]\n./test/c\n"
+	const table = "[race]\n./...\n[programs]\n./test/a\n[kafka sdks]\n./test/b\n[deploy]\n./test/c\n"
 	const background, foreground = "internal/worker", "invoker"
 	for _, failing := range []string{"", "test/a", "test/c", background, foreground} {
 		r, err := smallCheckout(t, table, "test/a", "test/b", "test/c", background, foreground)
@@ -125,7 +125,7 @@ func TestAFailureInAnyTierFailsThemAll(t *testing.T) {
 }
 
 func TestAnInterruptedRunHasNotPassed(t *testing.T) {
-	r, err := smallCheckout(t, "[race programs released kafka sdks deploy]\n./...\n", "internal/worker", "invoker")
+	r, err := smallCheckout(t, "[race programs kafka sdks deploy]\n./...\n", "internal/worker", "invoker")
 	must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

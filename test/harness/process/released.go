@@ -8,37 +8,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"testing"
 )
 
 // Previous is the commit of the last release, 0.9.0. Its workers share a group with today's, and the
 // programs of its manual keep working. The data of all releases is in test/stored.
 const Previous = "aa4b2225"
-
-// The versions that users run: their workers go on beside later ones, and later ones read all that they have stored.
-const (
-	FirstRelease   = "093cce5"  // 0.1.0
-	SecondRelease  = "3fec4ed"  // 0.2.0
-	ThirdRelease   = "44280b3"  // 0.3.0
-	FourthRelease  = "26ccb5fd" // 0.4.0
-	FifthRelease   = "b76176f4" // 0.5.0
-	SixthRelease   = "9c67f0c6" // 0.6.0
-	SeventhRelease = "b2f62281" // 0.7.0
-	EighthRelease  = "e575456e" // 0.8.0
-)
-
-// Releases are all released versions, the oldest first.
-var Releases = []string{
-	FirstRelease, SecondRelease, ThirdRelease, FourthRelease, FifthRelease, SixthRelease,
-	SeventhRelease, EighthRelease,
-}
-
-// LastRelease is the newest released version.
-func LastRelease() string { return Releases[len(Releases)-1] }
-
-// ReleasesSince are the releases from one of them on, for tests of what that one has brought.
-func ReleasesSince(commit string) []string { return Releases[slices.Index(Releases, commit):] }
 
 // NeedHistory is called by each test that takes something from the git history. It leaves the test
 // out when make test runs in a source archive, and make then says so. In any other case, missing

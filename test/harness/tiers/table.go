@@ -7,8 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 )
 
 // File is the path of the table in a checkout.
@@ -43,7 +41,6 @@ func Read(root string) (Table, error) {
 func Parse(text string) (Table, error) {
 	var table Table
 	var section []string
-	older := "(" + strings.Join(process.Releases[:len(process.Releases)-1], "|") + ")"
 	for i, content := range strings.Split(text, "\n") {
 		words := strings.Fields(content)
 		switch {
@@ -54,7 +51,7 @@ func Parse(text string) (Table, error) {
 			table.SlowPython = append(table.SlowPython, strings.TrimPrefix(words[0], "python/"))
 		case len(words) <= 2 && strings.HasPrefix(words[0], "./") && len(section) > 0:
 			folder, below := strings.CutSuffix(words[0], "/...")
-			test := strings.ReplaceAll(strings.Join(words[1:], ""), "OLDER", older)
+			test := strings.Join(words[1:], "")
 			table.Lines = append(table.Lines, Line{i + 1, section, strings.TrimPrefix(folder, "./"), below, test})
 		default:
 			return Table{}, fmt.Errorf("%s:%d: cannot read %q: want ./FOLDER and at most one test below [TIERS], or python/FILE below [sdks]", File, i+1, content)

@@ -1,6 +1,5 @@
 """Runs that a release has begun end with the same effects and keys after their program has changed to numbered versions."""
 
-import inspect
 from datetime import timedelta
 from itertools import cycle
 from typing import Any
@@ -15,7 +14,7 @@ DAY = timedelta(days=1)
 
 
 def plans(sf: Any, fee: int, earlier: Any = (), **options: Any) -> Any:
-    """The journal does not show the fee before the first payment. The payment is a request, because the oldest release has no wf.run."""
+    """The journal does not show the fee before the first payment."""
     app = sf.App("t")
     bank = app.service("bank", url="http://bank.invalid")
 
@@ -63,9 +62,7 @@ def test_a_run_ends_on_the_code_that_began_it(turns: str) -> None:
 
 @pytest.mark.parametrize("has_woken", [False, True])
 def test_a_list_becomes_numbers(has_woken: bool) -> None:
-    options = {"version": 2} if "version" in inspect.signature(released.App.workflow).parameters else {}
-    number = options.get("version", 1)
-    first, second = plans(released, 1000), plans(released, 2000, [1000], **options)
-    third = plans(today, 3000, {number: 2000, number - 1: 1000}, version=number + 1)
+    first, second = plans(released, 1000), plans(released, 2000, [1000], version=2)
+    third = plans(today, 3000, {2: 2000, 1: 1000}, version=3)
     assert payments(first, first, second if has_woken else third, third) == payments(first)
     assert payments(second, third, third, third) == payments(second)

@@ -1,7 +1,7 @@
 """Runs the random workflows of a release, and gives every other call to today's package.
 
 This process has the package and the tests of the release, and a second one has today's. Each answer must be, byte for byte, that of a
-server of the release which gets all calls. A retry that forgets compensations is left to the release, and today's package keeps its keys.
+server of the release which gets all calls.
 """
 
 import itertools
@@ -9,7 +9,6 @@ import os
 import runpy
 import sys
 from collections.abc import Callable, Iterator
-from importlib import import_module
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -20,7 +19,6 @@ from test_workflow_random import replica
 
 HERE = Path(__file__).parent
 TODAY = HERE.parents[2] / "python"
-HAS_SUSPENDS = hasattr(runs.sf, "Map")  # Both came in one release.
 SMALL_PAGES = {"HEAD_BYTES": 700, "TAIL_BYTES": 1200, "PAGE_BYTES": 3000}  # as in the test of the release
 
 
@@ -29,7 +27,6 @@ def replica_today(key: tuple[Any, ...]) -> Any:
     for name, module in sys.modules.items():
         if name.startswith("statefun_kafka.") and hasattr(module, "HEAD_BYTES"):
             vars(module).update(SMALL_PAGES)
-    vars(import_module("statefun_kafka.workflow._address.life_cycle"))["SUSPENDS"] = key[1]  # see python/tests/journals/README.md
     return replica(key[0])
 
 
@@ -49,10 +46,8 @@ def test_calls_alternate(seed: int, today: Callable[[Any, bytes], bytes], monkey
         def call(body: bytes) -> bytes:
             number = next(numbers)
             # The key changes, so that today's package both replays a run and catches up with a cached one.
-            key = tree, HAS_SUSPENDS, id(reference), number // 8
+            key = tree, id(reference), number // 8
             answer = today(key, body) if number % 2 else released.call(body)
-            if b"workflow/Retry" in body and (b'{"format":4,' in answer or runs.read_answer(answer).missing):
-                answer = released.call(body)  # The release would refuse that journal, which may need further pages too.
             assert answer == reference.call(body)
             return answer
 

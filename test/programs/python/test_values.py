@@ -18,13 +18,8 @@ import pydantic
 import pytest
 import released
 import statefun_kafka as today
-
-try:
-    from released._wire.protobuf import address, function_head, typed_value
-    from released.testing._answer import Answer, read_answer, read_value, write_call
-except ModuleNotFoundError:  # before 0.5.0
-    from released._answer import Answer, read_answer, read_value, write_call
-    from released._wire import address, function_head, typed_value
+from released._wire.protobuf import address, function_head, typed_value
+from released.testing._answer import Answer, read_answer, read_value, write_call
 
 MOMENT = datetime(2026, 1, 31, 10, 0, 4, 120_000, tzinfo=UTC)
 

@@ -13,10 +13,9 @@ import released
 import trip_released as travel
 import trip_today
 from released.testing import TestKit
-from released.workflow import Cancel, Misfit, Result, Status
+from released.workflow import Cancel, Result, Status
 
 THEN, NOW = travel.app, trip_today.app
-READS_ONLY_FORMAT_1 = not hasattr(THEN, "step")  # Steps and the second format came in one release.
 
 
 class Worker(TestKit):
@@ -24,19 +23,13 @@ class Worker(TestKit):
 
     def __init__(self, starter: Any, apps: Iterator[Any]) -> None:
         super().__init__(THEN)
-        self.starter, self.apps, self.calls, self.refusals = starter, apps, 0, 0
+        self.starter, self.apps, self.calls = starter, apps, 0
 
     def _run(self, body: bytes) -> bytes:
         begins = b"/Book" in body and b"workflow/Journal" not in body and b"workflow/Ended" not in body
         self._handler = self.starter if begins else next(self.apps)
         self.calls += 1
         try:
-            return super()._run(body)
-        except Misfit as error:  # A worker repeats the call until a new server gets it.
-            if "upgrade the package" not in str(error):
-                raise
-            self.refusals += 1
-            self._handler = NOW
             return super()._run(body)
         finally:
             self._handler = THEN
@@ -97,15 +90,14 @@ def test_the_package_can_change_at_each_call(first: Any, second: Any, story: str
     assert [each for each, _ in want["answers"]] == [status] * 3
     assert [path for path, _ in want["requests"]] == paths
     for worker in workers(THEN, first, second, alone.calls):
-        assert (play(worker, story), worker.refusals) == (want, 0)
+        assert play(worker, story) == want
 
 
 @changes
 @stories
-def test_the_release_goes_on_with_a_new_run_if_it_can(first: Any, second: Any, story: str, status: int, paths: list[str]) -> None:
+def test_the_release_goes_on_with_a_new_run(first: Any, second: Any, story: str, status: int, paths: list[str]) -> None:
     want = play(alone := Worker(NOW, itertools.repeat(NOW)), story)
     assert want | {"requests": []} == play(Worker(THEN, itertools.repeat(THEN)), story) | {"requests": []}  # a new run has other keys
     assert ([path for path, _ in want["requests"]], want["answers"][0][0]) == (paths, status)
     for worker in workers(NOW, first, second, alone.calls):
         assert play(worker, story) == want
-    assert bool(worker.refusals) == READS_ONLY_FORMAT_1

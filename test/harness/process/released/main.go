@@ -1,9 +1,7 @@
-// Command released builds the programs of released versions and keeps them in the user's cache folder, so that the tests which run them download
-// nothing. Run it in the top folder, with some commits of process.Releases, or without any for all:
+// Command released builds the program of the previous release and keeps it in the user's cache folder,
+// so that the tests which run it download nothing. Run it in the top folder:
 //
-//	go run ./test/harness/process/released [COMMIT...]
-//
-// With --last it only prints the commit of the last release.
+//	go run ./test/harness/process/released
 package main
 
 import (
@@ -11,36 +9,21 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"slices"
 	"syscall"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 )
 
 func main() {
-	if slices.Equal(os.Args[1:], []string{"--last"}) {
-		fmt.Println(process.LastRelease())
-		return
-	}
-	if err := build(os.Args[1:]); err != nil {
+	if err := build(); err != nil {
 		fmt.Fprintln(os.Stderr, "released:", err)
 		os.Exit(1)
 	}
 }
 
-func build(commits []string) error {
+func build() error {
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
-	if len(commits) == 0 {
-		commits = process.Releases
-	}
-	for _, commit := range commits {
-		if !slices.Contains(process.Releases, commit) {
-			return fmt.Errorf("%q is not one of the releases %v", commit, process.Releases)
-		}
-		if _, err := process.BuildReleased(ctx, ".", commit); err != nil {
-			return err
-		}
-	}
-	return nil
+	_, err := process.BuildReleased(ctx, ".", process.Previous)
+	return err
 }

@@ -1,6 +1,6 @@
 // Command setup installs into the cache folder what the tests of some tiers take from package sdks. Run it in the top folder:
 //
-//	go run ./test/harness/sdks/setup core programs released kafka sdks deploy
+//	go run ./test/harness/sdks/setup core programs kafka sdks deploy
 //
 // With -wheels it prints the folder of sdks.Wheels, for the tests of other Go modules. With
 // -site it prints the interpreter of sdks.SiteTools, for make docs.
@@ -25,7 +25,6 @@ type need func(ctx context.Context) (string, error)
 var tiers = map[string][]need{
 	"core":     {sdks.PythonTools},
 	"programs": {sdks.Python, sdks.PythonTools, sdks.Wheels, sdks.UV, sdks.Schemathesis, sdks.WebLibraries, sdks.PostgresClient},
-	"released": {sdks.PythonTools, sdks.PythonLinters, sdks.WebLibraries},
 	"kafka":    {sdks.Python, sdks.NewestPython, sdks.ConfluentClient, sdks.DataLibraries, sdks.WebLibraries},
 	"sdks":     {allLanguages, sdks.DataLibraries},
 	"deploy":   {sdks.Axe, sdks.PythonTools, sdks.Wheels, sdks.SiteTools},
@@ -81,4 +80,4 @@ func run() error {
 	return nil
 }
 
-var errTiers = errors.New("name one or more of core, programs, released, kafka, sdks and deploy")
+var errTiers = errors.New("name one or more of core, programs, kafka, sdks and deploy")
