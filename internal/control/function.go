@@ -24,8 +24,8 @@ type FunctionChange struct {
 	From   string // network address of the caller
 }
 
-// retried is the sentence in which a worker says that it has retried a function. Workers of all versions use it, and nothing else in
-// their answers has the number.
+// retried is the sentence in which a worker says that it has retried a function. Nothing else in its answer has the
+// number, and commands and workers of 0.9.0 use the same sentence during a rolling upgrade.
 const retried = "called %d failing addresses of %s again"
 
 // SayRetried is what a worker has done that has called so many failing addresses of a function again.

@@ -17,11 +17,10 @@ type Modules interface {
 
 // Module is the module that runs in a worker.
 type Module struct {
-	Worker  string    `json:"worker"`
-	Version string    `json:"version" doc:"Short checksum of the module with all its defaults: workers with the same one run the same module"`
-	Since   time.Time `json:"since" doc:"When the worker took the module into use"`
-	// Template is absent in the answers of older workers.
-	Template string `json:"template,omitempty" doc:"The same checksum with placeholders in the place of their values"`
+	Worker   string    `json:"worker"`
+	Version  string    `json:"version" doc:"Short checksum of the module with all its defaults: workers with the same one run the same module"`
+	Since    time.Time `json:"since" doc:"When the worker took the module into use"`
+	Template string    `json:"template,omitempty" doc:"The same checksum with placeholders in the place of their values"`
 	// Refused is there while the worker goes on with a module that is not the one in its files.
 	Refused *ModuleRefusal `json:"refused,omitempty" doc:"The files of the worker have another module that it has refused; absent if they have not"`
 }

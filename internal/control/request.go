@@ -52,7 +52,7 @@ type ServiceDown struct {
 	Since      time.Time `json:"since"`
 	Why        string    `json:"why" doc:"The last error, or what the service has asked for"`
 	WantsPause bool      `json:"wantsPause,omitempty" doc:"The service has asked for the pause, as with Retry-After"`
-	Busy       bool      `json:"busy,omitempty" doc:"The service runs, and has refused the last request as one too many, as with status 429. Older workers do not say so"`
+	Busy       bool      `json:"busy,omitempty" doc:"The service runs, and has refused the last request as one too many, as with status 429"`
 }
 
 // RequestStatus says what an open request is doing.

@@ -118,7 +118,7 @@ var (
 	ErrForbidden = errors.New("forbidden")
 )
 
-// ClientCertificate is in the text of each ErrUnknown that a valid certificate would mend. Clients of all versions tell such errors by these words.
+// ClientCertificate is in the text of each ErrUnknown that a valid certificate would mend. Clients, also those of 0.9.0, tell such errors by these words.
 const ClientCertificate = "client certificate"
 
 // Caller identifies who has sent a request.

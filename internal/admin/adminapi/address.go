@@ -112,7 +112,7 @@ func (s *Server) stateList(ctx context.Context, in *StateListInput) (*body[State
 
 // show takes away what the caller may not see of a state. An ETag may let somebody guess a short value.
 func (s *Server) show(shown *shown, v *control.StateValue) {
-	if v.IsMap() { // The head says nothing of the entries. Without a text, older clients would show an empty value.
+	if v.IsMap() { // The head says nothing of the entries. Without a text, a client would show an empty value.
 		v.Value, v.ETag = control.Value{Type: v.Value.Type, Text: "(a map)"}, ""
 		return
 	}

@@ -22,7 +22,7 @@ type FailedRunList struct {
 }
 
 // failedRuns joins two sources. What workers remember needs no topic of runs, and the topic also has
-// the runs of workers that have stopped or are of an older version. If the topic falls short, the
+// the runs of workers that have stopped. If the topic falls short, the
 // states of addresses stand in for it.
 func (s *Server) failedRuns(ctx context.Context, _ *struct{}) (*body[FailedRunList], error) {
 	own := func(ctx context.Context) (FailedRunList, error) {

@@ -212,13 +212,6 @@ func (s *Server) importThere(ctx context.Context, to control.Member, values []Ne
 		return answer, nil
 	case !errors.As(err, &no):
 		return answer, unreachable(r.Method, to, err)
-	case no.Status == http.StatusNotFound, no.Status == http.StatusMethodNotAllowed:
-		return answer, huma.Error501NotImplemented(fmt.Sprintf(
-			"worker %s runs an older version, which cannot import while the application runs: update it, or stop all workers and import then. "+
-				"Values of other workers may have been written", to.Name))
-	case ParseDetail(no.Detail).UnknownEntries:
-		return answer, huma.Error501NotImplemented(fmt.Sprintf(
-			"worker %s runs an older version, which has no maps: update it, and import again. Values of other workers may have been written", to.Name))
 	}
 	return answer, huma.NewError(no.Status, fmt.Sprintf("worker %s: %s", to.Name, no.Detail))
 }

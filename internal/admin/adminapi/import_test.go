@@ -90,24 +90,7 @@ func TestStatesThatCannotBeWrittenNowAreNamed(t *testing.T) {
 	})
 }
 
-func TestAWorkerOfAnOlderVersionIsNamed(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		app := controltest.New(2)
-		base := serve(t, app.Join("a", 0), adminapi.Config{}, access.Config{})
-		old := start(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Content-Type", "application/problem+json")
-			w.WriteHeader(http.StatusNotFound)
-			fmt.Fprint(w, `{"title": "Not Found", "status": 404, "detail": "there is no /api/v1/states"}`)
-		}))
-		app.Join("b", 1).Advertise(old)
-		if a := ask(t, "POST", base+"/states", states(t, 20)); a.status != http.StatusNotImplemented || !strings.Contains(a.body, "worker b runs an older version") {
-			t.Errorf("%d %s", a.status, a.body)
-		}
-	})
-}
-
-func TestAWorkerWithoutMapsIsNamed(t *testing.T) {
+func TestAnEntryGoesToItsWorkerWithItsEmptyKeyAndARefusalComesBack(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		app := controltest.New(2)
@@ -118,10 +101,10 @@ func TestAWorkerWithoutMapsIsNamed(t *testing.T) {
 			}
 			w.Header().Set("Content-Type", "application/problem+json")
 			w.WriteHeader(http.StatusUnprocessableEntity)
-			fmt.Fprint(w, `{"title": "Unprocessable Entity", "status": 422, "detail": "body.values[0].key: unexpected property"}`)
+			fmt.Fprint(w, `{"title": "Unprocessable Entity", "status": 422, "detail": "it does not fit"}`)
 		})))
 		a := ask(t, "POST", base+"/states", strings.ReplaceAll(states(t, 20), `"type"`, `"key":"","type"`))
-		if a.status != http.StatusNotImplemented || !strings.Contains(a.body, "worker b runs an older version, which has no maps") {
+		if a.status != http.StatusUnprocessableEntity || !strings.Contains(a.body, "worker b: it does not fit") {
 			t.Errorf("%d %s", a.status, a.body)
 		}
 	})

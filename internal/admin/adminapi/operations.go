@@ -253,7 +253,8 @@ func (s *Server) atKeeper(ctx huma.Context, next func(huma.Context)) {
 	}
 }
 
-// whereOthersFindIt lets an operation run on a worker that has partitions: workers of older versions do not know the address of one without.
+// whereOthersFindIt lets an operation run on a worker that has partitions. On a cluster without topic
+// ids, the others do not know the address of a worker without any: see membership.RackOf.
 func (s *Server) whereOthersFindIt(ctx huma.Context, next func(huma.Context)) {
 	r, w := humago.Unwrap(ctx)
 	finding, cancel := context.WithTimeout(ctx.Context(), answerTime)

@@ -398,7 +398,7 @@ func TestTooManyOperationsAreRefused(t *testing.T) {
 	})
 }
 
-// A worker without partitions tells nobody its address, so what it is asked for runs where the others find it.
+// The address of a worker without partitions may be unknown, so what it is asked for runs where the others find it.
 func TestAnOperationRunsWhereAllWorkersFindIt(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

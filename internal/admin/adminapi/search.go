@@ -4,13 +4,11 @@ import (
 	"context"
 	"maps"
 	"slices"
-
-	"github.com/statefun-kafka/statefun-kafka/internal/control"
 )
 
 // Coverage is what a worker tells another one of its part of a list.
 type Coverage struct {
-	// Searched has the partitions that ran from before the search until after it. Older workers leave it nil.
+	// Searched has the partitions that ran from before the search until after it.
 	Searched []int32 `json:"searched,omitzero" required:"false" doc:"Only between workers: the partitions that are in the answer"`
 
 	loading []int32 // partitions that run, but cannot be searched yet
@@ -53,7 +51,6 @@ func search[T any, P covered[T]](ctx context.Context, s *Server, q question, loc
 		r.own = *P(&r.parts[0].list).coverage()
 		return r, nil
 	}
-	r.missing = append(r.missing, searchOlder[T, P](ctx, s, q, r.parts)...)
 	var searched []int32
 	for i := range r.parts {
 		searched = append(searched, P(&r.parts[i].list).coverage().Searched...)
@@ -82,50 +79,6 @@ func checked[T any, P covered[T]](
 		}
 	}
 	return found, err
-}
-
-// searchOlder replaces the parts of older workers, which do not tell what they have searched. It asks
-// them again, between two looks at their partitions.
-func searchOlder[T any, P covered[T]](ctx context.Context, s *Server, q question, parts []part[T]) []Missing {
-	members, _ := s.group(ctx) // Without them, only this worker has a part.
-	missing := make([][]Missing, len(members))
-	sideBySide(len(members), func(i int) {
-		m := members[i]
-		for at := range parts {
-			if parts[at].worker != m.Name || P(&parts[at].list).coverage().Searched != nil {
-				continue
-			}
-			found, err := checked[T, P](ctx,
-				func(ctx context.Context) (map[int32]any, error) { return runningOn(ctx, s, m) },
-				func(ctx context.Context) (T, error) { return getInTime[T](ctx, s, m, q) })
-			if err != nil {
-				missing[i] = []Missing{{Worker: m.Name, Partitions: partitionsOf(m), Reason: "it is unknown whether its partitions run: " + err.Error()}}
-				return
-			}
-			parts[at].list = found
-		}
-	})
-	return slices.Concat(missing...)
-}
-
-// runningOn is control.Worker's Running for an older worker, which tells no epochs.
-func runningOn(ctx context.Context, s *Server, m control.Member) (map[int32]any, error) {
-	all, err := getInTime[PartitionList](ctx, s, m, list(Prefix+"/partitions"))
-	running := map[int32]any{}
-	for i := range all.Partitions {
-		if p := &all.Partitions[i]; p.Stage == "running" {
-			running[p.Partition] = true
-		}
-	}
-	return running, err
-}
-
-// getInTime is get with the time limit of the question.
-func getInTime[T any](ctx context.Context, s *Server, from control.Member, q question) (T, error) {
-	q.limit = s.allowing(q.limit)
-	ctx, cancel := context.WithTimeout(ctx, q.limit)
-	defer cancel()
-	return get[T](ctx, s, from, q)
 }
 
 // withUnsearched adds the partitions that were not searched, and are not missing for another reason.

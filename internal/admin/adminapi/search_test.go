@@ -2,9 +2,7 @@ package adminapi_test
 
 import (
 	"context"
-	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -48,26 +46,11 @@ func (s *staged) OpenRequests(context.Context, control.RequestQuery) (control.Re
 	return control.RequestPage{Loading: s.loading}, nil
 }
 
-// olderStaged looks at its partitions only when it is asked for them.
-type olderStaged struct{ *staged }
-
-func (olderStaged) Running(context.Context) (map[int32]any, error) { return nil, nil }
-
 // besideStaged serves b, and returns the address of another worker, which has partition 0.
-func besideStaged(t *testing.T, b *staged, older bool) string {
+func besideStaged(t *testing.T, b *staged) string {
 	app := controltest.New(3)
 	b.Worker = app.Join("b", 1, 2)
-	if older {
-		api, _ := serveAPI(t, b.Worker, adminapi.Config{Worker: olderStaged{b}}, access.Config{})
-		b.Advertise(start(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			answer := httptest.NewRecorder()
-			api.ServeHTTP(answer, r)
-			w.WriteHeader(answer.Code)
-			fmt.Fprint(w, strings.Replace(answer.Body.String(), `,"searched":[]`, "", 1))
-		})))
-	} else {
-		serve(t, b.Worker, adminapi.Config{Worker: b}, access.Config{})
-	}
+	serve(t, b.Worker, adminapi.Config{Worker: b}, access.Config{})
 	base := serve(t, app.Join("a", 0), adminapi.Config{}, access.Config{})
 	fill(app, 30)
 	return base
@@ -91,25 +74,23 @@ func TestAListNamesThePartitionsThatHaveNotRunAllTheTime(t *testing.T) {
 	for stages, want := range map[string][]int32{
 		"running": nil, "restoring": {1}, "restoring running": {1}, "running revoking": {1}, "running running-anew": {1}, "unknown": {1, 2},
 	} {
-		for _, older := range []bool{false, true} {
-			synctest.Test(t, func(t *testing.T) {
-				t.Log(stages, "older:", older)
-				base := besideStaged(t, &staged{stages: strings.Fields(stages)}, older)
-				expectMissing(t, base+"/functions", want...)
-				expectMissing(t, base+"/requests", want...)
-				found := expectMissing(t, base+"/addresses", want...)
-				if len(want) < 2 && !slices.ContainsFunc(found.Addresses, func(a control.Address) bool { return a.Partition == 2 }) {
-					t.Error("the list lacks the worker's other partition")
-				}
-			})
-		}
+		synctest.Test(t, func(t *testing.T) {
+			t.Log(stages)
+			base := besideStaged(t, &staged{stages: strings.Fields(stages)})
+			expectMissing(t, base+"/functions", want...)
+			expectMissing(t, base+"/requests", want...)
+			found := expectMissing(t, base+"/addresses", want...)
+			if len(want) < 2 && !slices.ContainsFunc(found.Addresses, func(a control.Address) bool { return a.Partition == 2 }) {
+				t.Error("the list lacks the worker's other partition")
+			}
+		})
 	}
 }
 
 func TestARequestMayBeInAPartitionThatStillLoadsItsRequests(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		base := besideStaged(t, &staged{stages: []string{"running"}, loading: []int32{2}}, false)
+		base := besideStaged(t, &staged{stages: []string{"running"}, loading: []int32{2}})
 		expectMissing(t, base+"/requests", 2)
 		if a := ask(t, "POST", base+"/requests/id/end", ""); a.status != http.StatusServiceUnavailable {
 			t.Errorf("%d %s", a.status, a.body)

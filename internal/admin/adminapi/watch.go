@@ -193,7 +193,7 @@ func (w *watch) look(ctx context.Context) (gone news) {
 		return gone // the group cannot be asked at the moment
 	}
 	for _, m := range members {
-		if m.Self || isSpare(m) && m.Admin == "" { // an older version does not tell its address before it has partitions
+		if m.Self || isSpare(m) && m.Admin == "" { // without topic ids, a worker tells its address only once it has partitions
 			continue
 		}
 		f := w.others[m.Name]

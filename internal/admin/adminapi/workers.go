@@ -34,7 +34,7 @@ func missingTroubles(missing []Missing) (list []Trouble) {
 			list = append(list, Trouble{
 				Kind: TroubleNoAnswer, What: "worker " + m.Worker + " has no partitions, and cannot be checked or reloaded from here", Why: m.Reason,
 				Advice: "If it has just joined, wait until the other workers have handed partitions over. Otherwise see whether it still runs, and " + reach +
-					". If it is an older release, upgrade it, or send it SIGHUP when the module changes",
+					". Meanwhile, send it SIGHUP when the module changes",
 			})
 		}
 		told[m.Worker] = true
@@ -58,7 +58,7 @@ func standbyTroubles(a *control.Application, workers int) []Trouble {
 // addresses and files of its own. What only their environments make different is meant so, and no reload would change it.
 func (s *Server) differingModules(ctx context.Context, modules []control.Module) (troubles []Trouble) {
 	differs := func(m control.Module) bool {
-		return m.Version != modules[0].Version && (m.Template == "" || m.Template != modules[0].Template)
+		return m.Version != modules[0].Version && m.Template != modules[0].Template
 	}
 	if !slices.ContainsFunc(modules, differs) {
 		return nil
@@ -76,9 +76,6 @@ func (s *Server) differingModules(ctx context.Context, modules []control.Module)
 		other := &parts[i+1]
 		if keys := differences(first.list, other.list); len(keys) > 0 {
 			why := "they differ in " + strings.Join(keys[:min(len(keys), 5)], ", ")
-			if first.list.Version != other.list.Version && slices.ContainsFunc(keys, isIgnoredByOlder) {
-				why += ". If their files are the same, the older worker ignores id, typeFrom and first, and misreads records: stop or upgrade it"
-			}
 			troubles = append(troubles, Trouble{
 				Kind: TroubleModulesDiffer, What: fmt.Sprintf("the workers %s and %s run different modules", first.worker, other.worker),
 				Why: why, Advice: "Give all workers the same module files, then run statefun-kafka reload",
@@ -94,16 +91,11 @@ func differences(a, b control.Application) (keys []string) {
 	both := maps.Clone(left)
 	maps.Copy(both, right)
 	for _, key := range slices.Sorted(maps.Keys(both)) {
-		if left[key] != right[key] && (a.Version == b.Version || isIgnoredByOlder(key) || left[key] != "" && right[key] != "") {
+		if left[key] != right[key] && (a.Version == b.Version || left[key] != "" && right[key] != "") {
 			keys = append(keys, key)
 		}
 	}
 	return keys
-}
-
-// isIgnoredByOlder reports whether a key changes the results, although released versions only warn of it. No version prints these keys unless they are set.
-func isIgnoredByOlder(key string) bool {
-	return strings.HasPrefix(key, "topics.id.") || strings.HasPrefix(key, "topics.typeFrom.") || strings.HasPrefix(key, "topics.first ")
 }
 
 // ownKeys are the keys of a module that depend on a worker's machine.
@@ -113,7 +105,7 @@ var ownKeys = []string{
 }
 
 // sharedSettings are the values of a module that all workers are to have in common, by the part and the path of their key. The text is as
-// workers of all versions print it: one key or item on each line, nested by indentation, and a document in a comment if it is of the legacy format.
+// module.Module.YAML prints it: one key or item on each line, nested by indentation, and a document in a comment if it is of the legacy format.
 func sharedSettings(text string) map[string]string {
 	all := map[string]string{}
 	for _, document := range strings.Split(text, "---\n")[1:] {

@@ -28,7 +28,7 @@ func (w withModule) Application(ctx context.Context) (control.Application, error
 
 func (w withModule) Module(ctx context.Context) (control.Module, error) {
 	m, err := w.Worker.Module(ctx)
-	m.Version = w.text
+	m.Version, m.Template = w.text, w.text
 	return m, err
 }
 
@@ -59,16 +59,12 @@ spec:
 
 func TestTheStatusNamesTheKeysInWhichModulesDiffer(t *testing.T) {
 	t.Parallel()
-	const ignored = " of io.statefun.kafka.v1/ingress shop/orders. " +
-		"If their files are the same, the older worker ignores id, typeFrom and first, and misreads records: stop or upgrade it"
 	for _, c := range []struct{ from, to, version, want string }{
 		{"8080", "8081", "", ""},
 		{"one:9092", "two:9092", "", ""},
 		{"east", "west", "", ""},
 		{"  wait: 30s\n", "  wait: 30s\n  newKey: 5\n", "later", ""},
-		{"targets:", "id:\n        field: user\n      targets:", "later", "topics.id.field" + ignored},
-		{"targets:", "typeFrom:\n        header: type\n      targets:", "later", "topics.typeFrom.header" + ignored},
-		{"targets:", "first: true\n      targets:", "later", "topics.first" + ignored},
+		{"targets:", "first: true\n      targets:", "", "topics.first of io.statefun.kafka.v1/ingress shop/orders"},
 		{"30s", "5s", "later", "wait of statefun-kafka.v1/http-ingress"},
 		{"    mask:\n      - shop/Card\n", "", "", "recording.mask of statefun-kafka.v1/application shop"},
 		{"shop/cart", "shop/till", "", "topics.targets of io.statefun.kafka.v1/ingress shop/orders"},

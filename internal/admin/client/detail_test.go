@@ -14,8 +14,8 @@ func TestTheErrorsOfTheAPIArriveAsFields(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		_, _, c := serve(t)
 		for path, want := range map[string]adminapi.Detail{
-			"/nothing":           {UnknownPath: true},
-			"/workers?newer=1":   {Parameter: "newer", Fault: "unknown query parameter", UnknownParameter: true},
+			"/nothing":           {},
+			"/workers?newer=1":   {Parameter: "newer", Fault: "unknown query parameter"},
 			"/addresses?limit=x": {Parameter: "limit", Fault: "invalid integer"},
 		} {
 			answer, err := memnet.HTTPClient().Get(c.base + adminapi.Prefix + path)

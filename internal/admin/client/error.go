@@ -72,14 +72,6 @@ type Error struct {
 // Error says what has happened.
 func (e *Error) Error() string { return e.Detail }
 
-// IsTooLarge reports whether a worker has refused the request for its size.
-func (e *Error) IsTooLarge() bool { return e.Status == http.StatusRequestEntityTooLarge }
-
-// IsNoPath reports whether the worker does not know what it was asked, because it is of an older version.
-func (e *Error) IsNoPath() bool {
-	return e.Status == http.StatusNotFound || e.Status == http.StatusMethodNotAllowed
-}
-
 // Unwrap gives the reason, if it was an error of this program.
 func (e *Error) Unwrap() error { return e.err }
 
@@ -106,7 +98,7 @@ func refused(resp *http.Response, body []byte) error {
 // foreign is the error for an answer that is not of the admin API.
 func (c *Client) foreign(resp *http.Response) error {
 	e := &Error{Title: "No admin API", Status: resp.StatusCode, Kind: Unavailable}
-	why := "it is another program, or a worker of a version without the admin API"
+	why := "it is another program"
 	switch location := resp.Header.Get("Location"); {
 	case location != "":
 		why = "it sends on to " + location

@@ -27,7 +27,7 @@ type Runs struct {
 // Runs lists so many runs at most, the newest first; 0 is all of them.
 //
 // Runs that have ended come from the history, and are compared with the states of the selected addresses. That finds the gaps that nobody has
-// noted: those of workers of an older version, and of workers that were stopped while the topic took no records.
+// noted: runs that ended under a release without the history, or on a worker that was stopped while the topic took no records.
 func (c *Client) Runs(ctx context.Context, f RunFilter, limit int) (*Runs, error) {
 	all, began := &Runs{Runs: []workflow.Row{}, Gaps: []control.RunGap{}, Missing: []adminapi.Missing{}}, time.Now()
 	if f.State != workflow.Running {

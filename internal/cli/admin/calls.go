@@ -75,7 +75,7 @@ The table has the newest call last, and cuts values. --output json has the newes
 		}
 		answer, err := s.api.Calls(ctx, filter, limit)
 		if err != nil {
-			return explainOldWorker(err)
+			return err
 		}
 		return s.print(answer, func() error { return s.printCalls(answer, filter.Address == nil) })
 	})
@@ -132,7 +132,7 @@ func (s *session) saveCalls(ctx context.Context, f client.CallFilter, limit int,
 			printGaps(s.Err, saved.Gaps)
 			err = &cli.Failure{Title: "No call", ExitCode: cli.ExitNotFound, Detail: "no recorded call was found, so " + wording.ShellWord(file) + " was not written"}
 		}
-		return cmp.Or(explainOldWorker(err), written, w.Flush())
+		return cmp.Or(err, written, w.Flush())
 	})
 	if err != nil {
 		return err

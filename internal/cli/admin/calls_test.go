@@ -2,8 +2,6 @@ package admin_test
 
 import (
 	"fmt"
-	"log/slog"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,7 +9,6 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
-	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/control/recording"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
@@ -130,29 +127,4 @@ func testADryRunOfARevertNamesValuesThatAreTooLargeToShow(t *testing.T) {
 	}
 	out, _ := app.Run(clitest.ExitOK, "state", "revert", "shop/cart/ada", "--to", "90m", "--dry-run")
 	clitest.HasInOrder(t, out, "\ncart\n", "now: ", "new: ")
-}
-
-// The server makes paths and a parameter unknown, as they are to an older version.
-func TestAWorkerThatIsTooOldToLookBackIsNamed(t *testing.T) {
-	virtual.Test(t, testAWorkerThatIsTooOldToLookBackIsNamed)
-}
-
-func testAWorkerThatIsTooOldToLookBackIsNamed(t *testing.T) {
-	logger := slog.New(slog.DiscardHandler)
-	guard, err := access.New(access.Config{}, logger)
-	if err != nil {
-		t.Fatal(err)
-	}
-	api, err := adminapi.New(adminapi.Config{Worker: controltest.New(1).Join("old", 0), Access: guard, Logger: logger})
-	if err != nil {
-		t.Fatal(err)
-	}
-	older := clitest.ServeHTTP(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r.URL.Path = strings.NewReplacer("/revert", "/unknown", "/calls", "/unknown", "/-/state", "/-/inputs").Replace(r.URL.Path)
-		api.ServeHTTP(w, r)
-	}))
-	for _, args := range [][]string{{"calls"}, {"state", "get", "shop/cart/a", "--at", "1m"}, {"state", "revert", "shop/cart/a", "--to", "1m", "--yes"}} {
-		_, said := clitest.Run(t, clitest.ExitNotFound, append(args, "--admin", older.URL))
-		clitest.HasInOrder(t, said, "older version", "nothing was changed")
-	}
 }

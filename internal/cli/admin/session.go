@@ -4,7 +4,6 @@ package admin
 import (
 	"cmp"
 	"context"
-	"errors"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -100,14 +99,4 @@ func checkComplete(missing []adminapi.Missing) error {
 		texts = append(texts, m.String())
 	}
 	return cli.StderrOnly(&cli.Failure{Title: "Not complete", Detail: "this is not the whole application: " + strings.Join(texts, "; "), ExitCode: cli.ExitPartial})
-}
-
-// explainOlderWorker replaces the error of a worker that does not have a path, because cli.ExitNotFound
-// would say that nothing is stored. It returns other errors as they are.
-func explainOlderWorker(err error, lack string) error {
-	if e, is := errors.AsType[*client.Error](err); is && e.IsNoPath() && e.Facts.UnknownPath {
-		return &cli.Failure{Title: "Older version", ExitCode: cli.ExitFailure,
-			Detail: "a worker runs an older version, which " + lack + "; nothing was changed: upgrade all workers"}
-	}
-	return err
 }

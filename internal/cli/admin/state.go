@@ -185,7 +185,7 @@ func (s *session) setValue(ctx context.Context, c *changeFlags, at protocol.Addr
 	if err != nil {
 		return err
 	}
-	if old != nil && old.IsMap() || mapstate.IsType(typename) { // An older worker would overwrite the head.
+	if old != nil && old.IsMap() || mapstate.IsType(typename) {
 		return cli.Usagef("a map is written entry by entry: name the entry of %s with --key", wording.ShellWord(name))
 	}
 	value := control.Value{Type: typename}

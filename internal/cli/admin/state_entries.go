@@ -47,7 +47,7 @@ func (s *session) printNamedState(ctx context.Context, at protocol.Address, name
 	}
 	list, err := s.api.Entries(ctx, at, name, page)
 	if err != nil {
-		return needsMaps(err)
+		return err
 	}
 	return s.print(list, func() error {
 		err := s.printEntries(list.Entries, list.Cursor != "")
@@ -91,7 +91,7 @@ func (e entryName) String() string {
 func (s *session) printEntry(ctx context.Context, e entryName) error {
 	entry, err := s.api.Entry(ctx, e.at, e.state, e.key)
 	if err != nil {
-		return needsMaps(err)
+		return err
 	}
 	s.noteExpired(entry.Expired)
 	return s.printValue(entry, e.state, &entry.Value)
@@ -115,7 +115,7 @@ func (s *session) setEntry(ctx context.Context, c *changeFlags, e entryName, typ
 	body := newValue(&value)
 	body.Type = cmp.Or(typename, mapType)
 	what := fmt.Sprintf("set %s\n  now: %s\n  new: %s", e, now, typedText(&value))
-	return needsMaps(s.changeOne(ctx, c, what, client.SetEntry(e.at, e.state, e.key, body).IfMatch(etag)))
+	return s.changeOne(ctx, c, what, client.SetEntry(e.at, e.state, e.key, body).IfMatch(etag))
 }
 
 // mapTypeOf returns the type of an entry's map: the one that was given, or else the one that the worker knows.
@@ -142,13 +142,12 @@ func (s *session) deleteEntry(ctx context.Context, c *changeFlags, e entryName) 
 		return err
 	}
 	what := fmt.Sprintf("delete %s\n  now: %s", e, now)
-	return needsMaps(s.changeOne(ctx, c, what, client.DeleteEntry(e.at, e.state, e.key).IfMatch(etag)))
+	return s.changeOne(ctx, c, what, client.DeleteEntry(e.at, e.state, e.key).IfMatch(etag))
 }
 
 // currentEntry returns what the user is shown of an entry before its change, and the ETag of that value.
 func (s *session) currentEntry(ctx context.Context, e entryName) (text, etag string, err error) {
 	entry, err := s.api.Entry(ctx, e.at, e.state, e.key)
-	err = needsMaps(err)
 	switch {
 	case hasKind(err, client.NotFound):
 		return stateText(nil), "", nil
@@ -164,5 +163,3 @@ func hasKind(err error, kind client.Kind) bool {
 	e, is := errors.AsType[*client.Error](err)
 	return is && e.Kind == kind
 }
-
-func needsMaps(err error) error { return explainOlderWorker(err, "knows no maps") }

@@ -2,7 +2,6 @@ package admin_test
 
 import (
 	"fmt"
-	"net/http"
 	"regexp"
 	"strings"
 	"testing"
@@ -66,24 +65,6 @@ func TestAKeyChangesOnlyItsEntry(t *testing.T) {
 		state(clitest.ExitOK, "set", "secrets", "1", "--key", "k", "--type", mapType, "-y")
 		state(clitest.ExitForbidden, "get", "secrets")
 		state(clitest.ExitOK, "delete", "secrets", "--key", "k", "-y")
-	})
-}
-
-// The server stands for a worker of 0.5.0, which has the path of a state and none below it.
-func TestAnOlderWorkerRefusesEveryCommandWithAKey(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		older := clitest.ServeHTTP(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if !strings.Contains(r.URL.Path, "/state/items/") {
-				t.Errorf("an older worker would carry out %s %s", r.Method, r.URL)
-			}
-			w.Header().Set("Content-Type", "application/problem+json")
-			w.WriteHeader(http.StatusNotFound)
-			fmt.Fprintf(w, `{"detail": "there is no %s; /api/v1/openapi.json lists all paths"}`, r.URL.Path)
-		}))
-		for _, line := range []string{"get shop/cart/ada items", "set shop/cart/ada items 1 -y", "delete shop/cart/ada items -y"} {
-			_, said := clitest.Run(t, clitest.ExitFailure, strings.Fields("state "+line+" --key= --admin "+older.URL))
-			clitest.Has(t, said, "knows no maps; nothing was changed")
-		}
 	})
 }
 

@@ -32,7 +32,6 @@ If there is nothing to delete, the exit code is 5. The run of a workflow has to 
 	change.add(cmd.Flags())
 	return admin.addressCommand(p, cmd, func(ctx context.Context, s *session, at protocol.Address, _ []string) error {
 		what := "delete all states of " + wording.AddressWord(at.String()) + ", and its delayed messages to itself"
-		err := s.changeOne(ctx, &change, what, client.ChangeAddress(at, control.ActionForget))
-		return explainOlderWorker(err, "cannot forget an address")
+		return s.changeOne(ctx, &change, what, client.ChangeAddress(at, control.ActionForget))
 	})
 }

@@ -3,7 +3,6 @@ package admin
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -58,13 +57,13 @@ time that undoes it.`,
 		var err error
 		if change.dryRun && !s.asJSON || !change.dryRun && !change.yes {
 			if what, err = s.describeRevert(ctx, at, to.Time, states); err != nil {
-				return explainOldWorker(err)
+				return err
 			}
 		}
 		if change.dryRun && !s.asJSON {
 			fmt.Fprintln(s.Out, what)
 		}
-		return explainOldWorker(s.changeOne(ctx, &change, what, client.Revert(at, to.Time, states...)))
+		return s.changeOne(ctx, &change, what, client.Revert(at, to.Time, states...))
 	})
 }
 
@@ -138,7 +137,7 @@ func (s *session) printStateAt(ctx context.Context, a protocol.Address, at time.
 	answer, err := s.api.StateAt(ctx, a, at)
 	switch {
 	case err != nil:
-		return explainOldWorker(err)
+		return err
 	case len(names) == 0:
 		return s.print(answer, func() error { return s.printPast(answer) })
 	}
@@ -182,19 +181,4 @@ func (s *session) printPast(answer *adminapi.StateList) error {
 	}
 	fmt.Fprint(s.Out, doubts)
 	return nil
-}
-
-// explainOldWorker replaces the errors of a worker whose version has no recorded calls, or cannot revert single states. That worker may be the
-// owner of the address, to which the request was forwarded.
-func explainOldWorker(err error) error {
-	var e *client.Error
-	if errors.As(err, &e) && e.Facts.UnknownParameter && e.Facts.Parameter == "state" {
-		return &cli.Failure{Title: "Older version", ExitCode: cli.ExitNotFound,
-			Detail: "a worker runs an older version, which can only revert all states together; nothing was changed: upgrade all workers"}
-	}
-	if errors.As(err, &e) && (e.IsNoPath() && e.Facts.UnknownPath || e.Facts.UnknownParameter && e.Facts.Parameter == "at") {
-		return &cli.Failure{Title: "Older version", ExitCode: cli.ExitNotFound,
-			Detail: "a worker runs an older version, which has no recorded calls; nothing was changed: upgrade all workers"}
-	}
-	return err
 }

@@ -74,21 +74,15 @@ func (s *session) printStatus(o *adminapi.Status) error {
 	for _, unknown := range o.Unknown {
 		fmt.Fprintln(s.Out, cli.Flatten(unknown))
 	}
-	var names, unasked []string
+	var names []string
 	for _, m := range o.Workers {
 		names = append(names, wording.ShellWord(m.Name))
-		if o.Healthy && !m.Self && m.Admin == "" { // only a worker of an older version reports this as healthy
-			unasked = append(unasked, wording.ShellWord(m.Name))
-		}
 	}
 	where := "; the brokers have not named its workers"
 	if len(names) > 0 {
 		where = fmt.Sprintf(" on %s: %s", cli.Count(len(names), "worker"), strings.Join(names, " "))
 	}
 	fmt.Fprintf(s.Out, "application %s, %s%s\n", wording.ShellWord(o.Application), cli.Count(int(o.Partitions), "partition"), where)
-	if len(unasked) > 0 {
-		fmt.Fprintf(s.Out, "without partitions, and not checked from here (ask each with --admin): %s\n", strings.Join(unasked, " "))
-	}
 	// The messages of a transaction that hangs or will be aborted are not counted, so beside a problem a count of 0 proves nothing.
 	if waiting := backlogText(&o.Backlog); o.Healthy || waiting != waitingText(0) {
 		fmt.Fprintln(s.Out, waiting)

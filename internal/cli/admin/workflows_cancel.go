@@ -279,7 +279,7 @@ func (c *cancellation) advise(r *cancelResult) (text string) {
 	case isMisfit(r.Failure) && !c.force:
 		return text + "\nDeploy the code that began this run. To end the run without undoing it: " + c.nextCommand("workflows", "cancel", address, "--force")
 	case isMisfit(r.Failure) && r.Ahead > 0:
-		return text + "\nThe worker has not cleared the way for the forced Cancel yet, and an older one never does. Deploy the code that began this run, or " +
+		return text + "\nThe worker has not cleared the way for the forced Cancel yet. Deploy the code that began this run, or " +
 			"skip each\nmessage before the Cancel, which makes it a dead letter: " + c.nextCommand("skip", address)
 	case r.Failure != nil && r.Ahead > 0:
 		return text + "\nDeploy a fix, or skip each message before the Cancel that fails, which makes it a dead letter: " + c.nextCommand("skip", address)

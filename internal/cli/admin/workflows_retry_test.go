@@ -112,7 +112,7 @@ func TestRetryPromisesOnlyTheKeysThatTheCodeHasPlaced(t *testing.T) {
 		"may be done twice: run charge":        {KeysMayChange: []string{"run charge"}},
 		"would refuse the retry: it is unfit":  {Refusal: "it is unfit"},
 		"the code was not checked: it is down": {Unknown: "it is down"},
-		"the worker is too old":                nil,
+		"the worker has given no preview":      nil,
 	} {
 		virtual.Subtest(t, want, func(t *testing.T) {
 			app := clitest.ServeApplication(t, access.Config{})

@@ -226,7 +226,7 @@ func (s *session) printSteps(d *runDetails) error {
 	if err := t.Print(s.Out); err != nil || d.NoTimer == nil {
 		return err
 	}
-	fmt.Fprintf(s.Out, "\nA step without a timer never ends. Older workers and SDKs do not replace a timer that an import, a revert or a dead letter has taken: %s\n",
+	fmt.Fprintf(s.Out, "\nA step without a timer never ends. An import, a revert or a dead letter may have taken its timer: %s\n",
 		s.nextCommand("dead-letters", "--function", d.Function))
 	return nil
 }

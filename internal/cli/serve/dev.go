@@ -71,7 +71,7 @@ Changes of the module files are applied while it runs. If functions do not answe
 }
 
 // stopWithInput is set by the Python command, which starts dev with a pipe as its standard input. The system closes that pipe however the command
-// ends. It is no flag, because the command may find an older program in PATH, which would reject one.
+// ends. The Python command of 0.9.0 sets this name too.
 const stopWithInput = "_STATEFUN_KAFKA_STOP_WITH_INPUT"
 
 // stopWithParent calls stop at the end of standard input, if the parent has asked for that.

@@ -88,7 +88,6 @@ func testSendDoesNotPassOverADevThatIsSlow(t *testing.T) {
 	}{
 		"busy":                           {notes: map[string]string{"greeter": busy.URL}, flags: []string{"-m", path}, says: own},
 		"suspended":                      {notes: map[string]string{"greeter": suspended}, flags: []string{"-m", path}, code: clitest.ExitFailure, says: silent},
-		"of an older version":            {notes: map[string]string{"": suspended}, flags: []string{"-m", path}, code: clitest.ExitFailure, says: silent},
 		"one of two":                     {notes: map[string]string{"greeter": quick.URL, "shop": suspended}, code: clitest.ExitFailure, says: silent},
 		"of another application":         {notes: map[string]string{"shop": suspended}, flags: []string{"-m", path}, says: cluster},
 		"with a cluster chosen":          {notes: map[string]string{"greeter": suspended}, flags: []string{"-m", path, "--brokers", cluster}, says: cluster},
@@ -96,7 +95,6 @@ func testSendDoesNotPassOverADevThatIsSlow(t *testing.T) {
 		"killed":                         {notes: map[string]string{"greeter": killed.URL}, flags: []string{"-m", path}, code: clitest.ExitFailure, says: "was killed"},
 		"killed, of another application": {notes: map[string]string{"shop": killed.URL}, flags: []string{"-m", path}, says: cluster},
 		"killed, with a cluster chosen":  {notes: map[string]string{"greeter": killed.URL}, flags: []string{"-m", path, "--brokers", cluster}, says: cluster},
-		"after the one that is chosen":   {notes: map[string]string{"": suspended, "greeter": quick.URL}, usual: quick.URL, flags: []string{"-m", path}, says: own},
 		"by the name localhost": {notes: map[string]string{"greeter": busy.URL}, admin: strings.Replace(busy.URL, "127.0.0.1", "localhost", 1),
 			flags: []string{"-m", path}, says: own},
 	} {

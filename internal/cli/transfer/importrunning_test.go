@@ -79,19 +79,19 @@ func testWorkersThatCannotImportAreNamed(t *testing.T) {
 	f := newFlock(t)
 	defer f.start(4)()
 	id := "app"
-	old := clitest.ServeHTTP(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	worker := clitest.ServeHTTP(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "/application") {
 			w.Header().Set("Content-Type", "application/json")
 			fmt.Fprintf(w, `{"id": %q}`, id)
 			return
 		}
 		w.Header().Set("Content-Type", "application/problem+json")
-		w.WriteHeader(http.StatusNotFound)
-		fmt.Fprint(w, `{"status": 404, "detail": "there is no /api/v1/states"}`)
+		w.WriteHeader(http.StatusInternalServerError)
+		fmt.Fprint(w, `{"status": 500, "detail": "the disk cannot be read"}`)
 	}))
-	command := []string{"state", "import", "--module", f.module(4), writeStates(t, 1, "ada"), "--admin", old.URL}
+	command := []string{"state", "import", "--module", f.module(4), writeStates(t, 1, "ada"), "--admin", worker.URL}
 	_, said := clitest.Run(t, clitest.ExitFailure, command)
-	clitest.Has(t, said, "runs an older version", "stop them all")
+	clitest.Has(t, said, "the disk cannot be read")
 	id = "other"
 	_, said = clitest.Run(t, clitest.ExitUsage, command)
 	clitest.Has(t, said, "is of application other, the states are for app")

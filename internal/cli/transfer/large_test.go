@@ -4,13 +4,10 @@ package transfer_test
 
 import (
 	"fmt"
-	"io"
-	"net/http"
 	"strings"
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/test/harness/clitest"
-	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
 // The tests that store large values run on the machine's clock, one at a time. Reading a single batch
@@ -56,24 +53,4 @@ func TestValuesThatFitOnlyCompressedAreRestoredAndRescaled(t *testing.T) {
 func TestAJournalThatFitsOnlyCompressedIsImported(t *testing.T) {
 	const line = `{"function":"t/f","id":"ada","state":"journal","type":"statefun.workflow/Journal","value":{"format":1,"run":"r","pad":%q}}`
 	newFlock(t).state(clitest.ExitOK, "import", writeLines(t, fmt.Sprintf(line, strings.Repeat("x", 1500<<10))))
-}
-
-func TestAValueThatIsTooLargeForOlderWorkersIsRefusedByName(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		f := newFlock(t)
-		defer f.start(4)()
-		old := clitest.ServeHTTP(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if strings.HasSuffix(r.URL.Path, "/application") {
-				w.Header().Set("Content-Type", "application/json")
-				fmt.Fprint(w, `{"id": "app"}`)
-				return
-			}
-			io.Copy(io.Discard, r.Body)
-			w.Header().Set("Content-Type", "application/problem+json")
-			w.WriteHeader(http.StatusRequestEntityTooLarge)
-			fmt.Fprint(w, `{"status": 413, "detail": "the body is too large"}`)
-		}))
-		said := f.state(clitest.ExitFailure, "import", "--admin", old.URL, writeLines(t, largeLines()[0]))
-		clitest.Has(t, said, "state large of t/f/ada", "stop the workers to import it")
-	})
 }

@@ -129,7 +129,7 @@ func printRunningWorkflows(out io.Writer, r *statefile.Report) {
 		fmt.Fprintf(out, "  %s: %s, such as %s\n", wording.ShellWord(w.Function), cli.Count(int(w.Runs), "run"), wording.AddressWord(example.String()))
 	}
 	fmt.Fprintln(out, "After an import, each run sets its timers again and repeats its open requests and steps with their keys. Its open calls of plain\n"+
-		"functions fail, because their outcome is unknown. With an older SDK it waits for ever. To move runs as they are, use statefun-kafka backup and restore.")
+		"functions fail, because their outcome is unknown. To move runs as they are, use statefun-kafka backup and restore.")
 }
 
 // printOpenWindows says what becomes of windows without their timers.

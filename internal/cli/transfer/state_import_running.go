@@ -60,7 +60,7 @@ func findWorkers(ctx context.Context, p *cli.Program, admin *cli.AdminFlags, c s
 			api.URL(), found.ID, id)
 	}
 	fmt.Fprintf(p.Err, "application %s runs: its workers write the states\n", id)
-	return apiWriter{api, maxValueBytes}, nil
+	return apiWriter{api}, nil
 }
 
 // checkStopped rejects an --admin at which another application runs than the stopped application id. Either the address or the id is mistyped then,
@@ -82,17 +82,14 @@ func checkStopped(ctx context.Context, p *cli.Program, admin *cli.AdminFlags, id
 }
 
 // apiWriter writes values through the admin API.
-type apiWriter struct {
-	api  *client.Client
-	most int // bytes of a value
-}
+type apiWriter struct{ api *client.Client }
 
 // Write implements statefile.Workers.
 func (t apiWriter) Write(ctx context.Context, values []*statefile.Value, dryRun bool) (left []statefile.Unwritten, err error) {
 	sent := make([]adminapi.NewState, 0, len(values))
 	var indexes []int // the index in values of each element of sent
 	for i, v := range values {
-		if reason := t.whyUnsendable(v); reason != "" {
+		if reason := whyUnsendable(v); reason != "" {
 			left = append(left, statefile.Unwritten{Index: i, Why: statefile.Refused, Reason: reason})
 			continue
 		}
@@ -117,17 +114,10 @@ func (t apiWriter) Write(ctx context.Context, values []*statefile.Value, dryRun 
 		}
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
-	case apiErr != nil && apiErr.IsTooLarge() && t.most > olderValueBytes:
-		return apiWriter{t.api, olderValueBytes}.Write(ctx, values, dryRun)
 	case apiErr != nil && (apiErr.Kind == client.Unavailable || apiErr.Kind == client.Unknown):
 		for _, i := range indexes {
 			left = append(left, statefile.Unwritten{Index: i, Why: statefile.Away, Reason: cli.ExplainAPIError(err)})
 		}
-	case apiErr != nil && apiErr.IsNoPath():
-		return nil, fmt.Errorf(
-			"the worker at %s runs an older version, which cannot import while the application runs: update the workers, or stop them all and import then", t.api.URL())
-	case apiErr != nil && apiErr.Facts.UnknownEntries:
-		return nil, fmt.Errorf("the worker at %s runs an older version, which has no maps: update the workers, and import again", t.api.URL())
 	default:
 		return nil, err
 	}
@@ -135,15 +125,11 @@ func (t apiWriter) Write(ctx context.Context, values []*statefile.Value, dryRun 
 	return left, nil
 }
 
-const (
-	// maxValueBytes is the largest value that fits into a request, where base64 makes it a third longer.
-	maxValueBytes = 16 << 20
-	// olderValueBytes is the same for workers up to 0.6.0.
-	olderValueBytes = 3_000_000
-)
+// maxValueBytes is the largest value that fits into a request, where base64 makes it a third longer.
+const maxValueBytes = 16 << 20
 
 // whyUnsendable says why a value cannot be sent as JSON. It returns "" if the value can be sent.
-func (t apiWriter) whyUnsendable(v *statefile.Value) string {
+func whyUnsendable(v *statefile.Value) string {
 	for _, text := range []string{v.Address.Type.String(), v.Address.ID, v.State, v.Type} {
 		if !utf8.ValidString(text) {
 			return "its names are not UTF-8, which the admin API requires: stop the workers to import it"
@@ -152,8 +138,8 @@ func (t apiWriter) whyUnsendable(v *statefile.Value) string {
 	if v.HasOddKey() {
 		return "its key is not of the map's key type, which the admin API requires: stop the workers to import it"
 	}
-	if len(v.Bytes) > t.most {
-		return fmt.Sprintf("it has %d bytes, the admin API allows %d: stop the workers to import it", len(v.Bytes), t.most)
+	if len(v.Bytes) > maxValueBytes {
+		return fmt.Sprintf("it has %d bytes, the admin API allows %d: stop the workers to import it", len(v.Bytes), maxValueBytes)
 	}
 	return ""
 }

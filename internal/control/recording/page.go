@@ -25,7 +25,7 @@ import (
 // run, or none, beside the group's offsets (transaction.Metadata). The first transaction of a run that changes a partition writes a page
 // there, if need be without calls. So no call is missing between two pages exactly if the later one Follows the earlier, and none is missing
 // behind the last page exactly if the group's offset of the partition's mailbox names that page's run. This holds whatever kept calls from
-// being recorded: an older version, a module without the setting, or a topic that refused them.
+// being recorded: a release without recording, a module without the setting, or a topic that refused them.
 type Page struct {
 	// Stamp is that of the transaction that wrote the page, Before that of the one that had changed the partition last.
 	Stamp

@@ -35,13 +35,14 @@ func PreviewIn(answer *protocol.Answer) (*RetryPreview, error) {
 			return read[RetryPreview]("preview", value)
 		}
 	}
-	return &RetryPreview{Unknown: "the SDK of the function is too old for a preview"}, nil
+	return &RetryPreview{Unknown: "the SDK of the function gives no preview"}, nil
 }
 
-// PreviewOrUnknown stands in for the preview that an older worker does not give.
+// PreviewOrUnknown returns the preview of an answer of the admin API, in which that field is optional.
+// A missing preview must not count as the zero value, which promises that all keys stay.
 func PreviewOrUnknown(p *RetryPreview) *RetryPreview {
 	if p == nil {
-		return &RetryPreview{Unknown: "the worker is too old for a preview"}
+		return &RetryPreview{Unknown: "the worker has given no preview"}
 	}
 	return p
 }
@@ -58,7 +59,7 @@ func (p *RetryPreview) describe(keys string, join func(names []string) string) s
 	if len(p.Compensations) > 0 {
 		text = "gets a new idempotency key if it has other values, or undoes work that is done anew: " + join(p.Compensations) + "\n  "
 		keys = "the other keys"
-		// With a new key, the SDK names the compensations in both lists, for the sake of older workers.
+		// With a new key, the SDK names the compensations in both lists.
 		changing = slices.DeleteFunc(slices.Clone(changing), func(name string) bool { return slices.Contains(p.Compensations, name) })
 	}
 	if len(changing) > 0 {

@@ -2,7 +2,7 @@ package workflow
 
 // The first words of the reasons that the engines and the worker give to failures, as formats for
 // fmt.Sprintf. By them, FailedUnexpectedly tells an outage from a declined card. The texts are part of
-// the stored format. Unlike a flag, they also come from released SDKs, and pass from a run to its caller.
+// the stored format. Unlike a flag, they are in the ends that every release has stored, and pass from a run to its caller.
 const (
 	ReasonStepFailed     = "the step %s failed in attempt %d: "
 	ReasonNotBegun       = "the step has not begun, because its wf.gather"

@@ -15,7 +15,7 @@ type Row struct {
 	ID       string    `json:"id"`
 	State    string    `json:"state" doc:"running, done, failed or cancelled; not-started if signals wait for a start; unreadable"`
 	Time     time.Time `json:"time,omitzero" required:"false" doc:"When the run ended, or since when it waits. In the history, the worker's clock gives it"`
-	Run      string    `json:"run,omitempty" doc:"Names a run that has ended or was retried, unless an older SDK has ended it"`
+	Run      string    `json:"run,omitempty" doc:"Names a run that has ended or was retried, unless its stored end has no name"`
 	First    string    `json:"first,omitempty" doc:"After a restart, the name that the run had at its start"`
 	Epoch    int       `json:"epoch,omitempty" doc:"How often the run was retried"`
 	Now      string    `json:"now,omitempty" doc:"The state of a run that was retried after this end. Only the command workflows list sets it"`
@@ -31,7 +31,7 @@ type Row struct {
 
 	Unexpected bool `json:"unexpected,omitempty" doc:"The run has failed, and not because the application has raised its own Failed"`
 
-	Retrying  bool   `json:"retrying,omitempty" doc:"The run is under way, and repeats a step whose last attempt has failed. Workers of 0.5.0 do not tell"`
+	Retrying  bool   `json:"retrying,omitempty" doc:"The run is under way, and repeats a step whose last attempt has failed"`
 	LastError string `json:"lastError,omitempty" doc:"The error of that attempt, or else of the run's last call, if that has failed"`
 }
 
