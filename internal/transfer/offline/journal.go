@@ -11,13 +11,13 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 )
 
-// The journal is the topic topics.RescaleJournal. Workers of every version refuse to start while it exists, so it lasts from the
+// The journal is the topic topics.RescaleJournal. Workers refuse to start while it exists, so it lasts from the
 // beginning to the end of whatever must not be found half done. Its last entry tells the next run where this one stood.
 
 // Work is what a journal is of.
 type Work string
 
-// What keeps workers from starting. An entry of a released version does not name it, and is told by its other fields.
+// What keeps workers from starting. The first releases stored no Work: parseEntry tells it by the other fields.
 const (
 	Rescale Work = "rescale"
 	Restore Work = "restore"
@@ -29,8 +29,8 @@ const (
 type Entry struct {
 	Work Work `json:"work,omitempty"` // empty: the journal has no entry, nothing was written yet
 
-	// Of a rescale, and of a restore: that has no old topics, and its generations are the same one, so that a rescale --abort, also
-	// of an earlier version, deletes what it has written.
+	// Of a rescale, and of a restore: that has no old topics, and its generations are the same one, so that a rescale --abort
+	// deletes what it has written.
 	FromGeneration int   `json:"fromGeneration"`
 	ToGeneration   int   `json:"toGeneration"`
 	FromPartitions int32 `json:"fromPartitions"`
@@ -43,30 +43,25 @@ type Entry struct {
 	Savepoint string `json:"savepoint,omitempty"`
 }
 
-// storedEntry is an entry with what released versions read of it.
-type storedEntry struct {
-	Entry
-	Restore bool `json:"restore,omitempty"`
-	// Time is when it was written. The rescale of a released version takes every entry for one of its own. In that of an import it finds a
-	// sentence here, which is no time: so it refuses, and shows it.
-	Time string `json:"time"`
-}
-
 // Record is the entry as a record of an application's journal.
 func (e Entry) Record(applicationID string) (*kgo.Record, error) {
-	stored := storedEntry{Entry: e, Restore: e.Work == Restore, Time: time.Now().UTC().Format(time.RFC3339Nano)}
-	if e.Work == Import {
-		stored.Time = "the import of savepoint " + e.Savepoint + " is incomplete, run statefun-kafka state import --savepoint again"
-	}
-	value, err := json.Marshal(stored)
+	value, err := json.Marshal(struct {
+		Entry
+		Time time.Time `json:"time"` // for people who read the topic
+	}{e, time.Now().UTC()})
 	if err != nil {
 		return nil, fmt.Errorf("write an entry of the journal: %w", err)
 	}
 	return &kgo.Record{Topic: topics.RescaleJournal(applicationID), Key: []byte("rescale"), Value: value}, nil
 }
 
+// parseEntry reads an entry of any release. It ignores the key "time", under which 0.9.0 and earlier
+// stored a sentence for an import.
 func parseEntry(value []byte) (Entry, error) {
-	var e storedEntry
+	var e struct {
+		Entry
+		Restore bool `json:"restore"` // marks a restore in an entry without Work
+	}
 	if err := json.Unmarshal(value, &e); err != nil {
 		return Entry{}, err
 	}

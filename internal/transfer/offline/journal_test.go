@@ -1,20 +1,6 @@
 package offline
 
-import (
-	"encoding/json"
-	"strings"
-	"testing"
-	"time"
-)
-
-// releasedEntry is how the rescale of released versions reads the journal.
-type releasedEntry struct {
-	FromGeneration int       `json:"fromGeneration"`
-	ToGeneration   int       `json:"toGeneration"`
-	Switched       bool      `json:"switched"`
-	Restore        bool      `json:"restore"`
-	Time           time.Time `json:"time"`
-}
+import "testing"
 
 func TestEntriesOfReleasedVersionsTellTheirWork(t *testing.T) {
 	for text, want := range map[string]Entry{
@@ -30,7 +16,7 @@ func TestEntriesOfReleasedVersionsTellTheirWork(t *testing.T) {
 	}
 }
 
-func TestReleasedVersionsHeedEntries(t *testing.T) {
+func TestAnEntryIsReadAsItWasWritten(t *testing.T) {
 	for _, e := range []Entry{
 		{Work: Rescale, FromGeneration: 1, ToGeneration: 2, Switched: true}, {Work: Restore, FromGeneration: 1, ToGeneration: 1}, {Work: Import, Savepoint: "savepoint-1"},
 	} {
@@ -40,15 +26,6 @@ func TestReleasedVersionsHeedEntries(t *testing.T) {
 		}
 		if again, err := parseEntry(r.Value); err != nil || again != e {
 			t.Errorf("%+v came back as %+v, %v", e, again, err)
-		}
-		var old releasedEntry
-		switch err := json.Unmarshal(r.Value, &old); {
-		case e.Work == Import:
-			if err == nil || !strings.Contains(err.Error(), "the import of savepoint savepoint-1 is incomplete") {
-				t.Errorf("a rescale takes the entry of an import for %+v, %v", old, err)
-			}
-		case err != nil || old.FromGeneration != e.FromGeneration || old.ToGeneration != e.ToGeneration || old.Switched != e.Switched || old.Restore != (e.Work == Restore) || old.Time.IsZero():
-			t.Errorf("%+v is read as %+v, %v", e, old, err)
 		}
 	}
 }
