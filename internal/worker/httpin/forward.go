@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
-	"net/textproto"
 	"net/url"
 	"slices"
 	"strconv"
@@ -38,16 +37,14 @@ const (
 
 // forwarded is what a worker says of a request that it forwards. The zero value is a request of a client.
 type forwarded struct {
-	to       string // the worker that it is for
-	number   string // of the request
-	repeated bool   // an older worker says that it has made an attempt before; see retrying
-	wait     time.Duration
-	path     string   // that the client has asked for, as it was written
-	states   []string // that a read asks for
-	watch    bool     // the read waits for a change
+	to     string // the worker that it is for
+	number string // of the request
+	wait   time.Duration
+	path   string   // that the client has asked for, as it was written
+	states []string // that a read asks for
+	watch  bool     // the read waits for a change
 
-	// These tell the ingress that the client has asked; see Service.ingressOf. Older workers send and read only listen.
-	listen    string
+	// These tell the ingress that the client has asked; see Service.ingressOf.
 	ingress   string // its index among the ingresses of the module
 	valueType string // that it gives to messages for the function
 }
@@ -74,7 +71,7 @@ func (f *forwarded) typeOf(contentType string, function *module.HTTPFunction) (t
 
 func (f *forwarded) header() string {
 	said := url.Values{
-		"to": {f.to}, "request": {f.number}, "wait": {f.wait.String()}, "path": {f.path}, "listen": {f.listen}, "ingress": {f.ingress}, "type": {f.valueType},
+		"to": {f.to}, "request": {f.number}, "wait": {f.wait.String()}, "path": {f.path}, "ingress": {f.ingress}, "type": {f.valueType},
 		"state": f.states,
 	}
 	if f.watch {
@@ -92,8 +89,8 @@ func forwardedFrom(r *http.Request) (f forwarded, err error) {
 	said, err := url.ParseQuery(header)
 	if err == nil {
 		f = forwarded{
-			to: said.Get("to"), number: said.Get("request"), repeated: said.Get("repeated") == "true", path: said.Get("path"),
-			listen: said.Get("listen"), ingress: said.Get("ingress"), valueType: said.Get("type"), states: said["state"], watch: said.Get("watch") == "true",
+			to: said.Get("to"), number: said.Get("request"), path: said.Get("path"),
+			ingress: said.Get("ingress"), valueType: said.Get("type"), states: said["state"], watch: said.Get("watch") == "true",
 		}
 		f.wait, err = time.ParseDuration(said.Get("wait"))
 	}
@@ -147,7 +144,7 @@ func (e *exchange) hop(ending context.Context, owner control.Member) (r *reply, 
 	defer e.watchOwner(ctx, owner, cancel)()
 	f := forwarded{
 		to: owner.Name, number: e.number, wait: wait, path: e.forwarded.base(e.http),
-		listen: e.server.Listen, ingress: strconv.Itoa(slices.Index(s.servers, e.server)), valueType: e.server.functions[e.to.Type].ValueType,
+		ingress: strconv.Itoa(slices.Index(s.servers, e.server)), valueType: e.server.functions[e.to.Type].ValueType,
 	}
 	if len(e.states) > 0 {
 		f.states, f.watch, f.valueType = e.states, e.watches, ""
@@ -172,10 +169,7 @@ func (e *exchange) ask(hop http.RoundTripper, out *http.Request, owner string) (
 	var sought, connected atomic.Bool // net/http may try several connections, and its error tells of the last one only
 	trace := &httptrace.ClientTrace{GetConn: func(string) { sought.Store(true) }, GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
 	answer, err := hop.RoundTrip(out.WithContext(httptrace.WithClientTrace(out.Context(), trace)))
-	if _, ok := errors.AsType[textproto.ProtocolError](err); ok {
-		// older workers do not check the headers of a function's answer, and would send the same again
-		return fault(outcomeInvalidAnswer, http.StatusBadGateway, fmt.Sprintf("the answer of function %s has a header that HTTP does not allow", e.to.Type)), false, nil
-	} else if err != nil {
+	if err != nil {
 		unsent := !connected.Load() && (sought.Load() || isNotConnected(err))
 		return nil, unsent, fmt.Errorf("worker %s has the address and does not answer: %w", owner, err)
 	}
@@ -198,10 +192,8 @@ func (e *exchange) ask(hop http.RoundTripper, out *http.Request, owner string) (
 		return nil, false, fmt.Errorf("worker %s does not have the address any more, or cannot commit", owner)
 	case r.outcome == outcomeMoving:
 		return nil, true, fmt.Errorf("worker %s does not take the request: %s", owner, r.reason)
-	case r.outcome == outcomeNoState: // that of an older worker has no ETag
-		return noState(), false, nil
 	case r.outcome == outcomeNotFound && len(e.states) > 0: // the client would take a 404 to mean that the states have no values
-		return nil, true, fmt.Errorf("worker %s has the address and does not know of reads for it: give all workers the same version and module", owner)
+		return nil, true, fmt.Errorf("worker %s has the address and does not serve its function: give all workers the same module", owner)
 	}
 	return r, !r.isOfRow(), nil
 }

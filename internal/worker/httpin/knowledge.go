@@ -26,14 +26,12 @@ func (k *knowledge) inDoubt() bool { return k.perhaps && !k.fetch }
 func (e *exchange) mayTell(r *reply) bool { return r.isOfRow() || !e.known.inDoubt() }
 
 // isOfRow reports whether a reply tells what the committed row of its request says, or the committed rows of the states that it reads.
-func (r *reply) isOfRow() bool { return r.byFunction || isOutcomeOfRow(r.outcome) }
-
-func isOutcomeOfRow(outcome string) bool {
-	switch outcome {
+func (r *reply) isOfRow() bool {
+	switch r.outcome {
 	case outcomeAnswered, outcomeTaken, outcomeLater, outcomeInvalidAnswer, outcomeGivenUp, outcomeOther, outcomeRead, outcomeNoState, outcomeUnreadable:
 		return true
 	}
-	return false
+	return r.byFunction
 }
 
 // isTemporary reports whether the attempt after a refusal may fare better.
@@ -91,25 +89,3 @@ func (e *exchange) checkRepeatable() error {
 	e.message, e.body = nil, nil
 	return nil
 }
-
-// isRetryWithoutKey reports whether an older worker forwards a message without a key, and has made an attempt before. Such a worker calls every
-// fetch and every request with a key repeated. Those can be refused: the client may send them again without harm.
-func isRetryWithoutKey(r *http.Request, f *forwarded) bool {
-	return f.repeated && r.Method != http.MethodGet && r.Header.Get("Idempotency-Key") == ""
-}
-
-// retrying answers such a request. The older worker would give any refusal to its client, so it is told to ask again: when its time is up, it
-// answers by what it knows of all its attempts.
-type retrying struct{ http.ResponseWriter }
-
-// WriteHeader is http.ResponseWriter's.
-func (w retrying) WriteHeader(status int) {
-	outcome := w.Header().Get(outcomeHeader)
-	if !isOutcomeOfRow(outcome) && outcome != outcomeUnknown && status != http.StatusBadRequest { // that worker has read the request by the same rules
-		w.Header().Set(outcomeHeader, outcomeMoving)
-	}
-	w.ResponseWriter.WriteHeader(status)
-}
-
-// Unwrap lets http.ResponseController set deadlines.
-func (w retrying) Unwrap() http.ResponseWriter { return w.ResponseWriter }

@@ -3,13 +3,11 @@ package httpin
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httptrace"
-	"net/textproto"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -151,7 +149,7 @@ func TestA503SaysNothingOfAnEarlierRequest(t *testing.T) {
 		first := w.request("POST", pay, `1`, "Idempotency-Key", "17", "Prefer", "respond-async")
 		first.gets(202, "")
 		w.do(func() { w.restoring = true })
-		b.ForwardBy(says(503, outcomePending, "nothing was accepted: no room")) // as an older worker, which does not look for the row
+		b.ForwardBy(says(503, outcomePending, "nothing was accepted: no room")) // a refusal that says nothing of the row
 		for _, at := range []*fake{w, b} {
 			again, fetch := at.request("POST", pay, `1`, "Idempotency-Key", "17"), at.request("GET", first.answer.Header().Get("Location"), "")
 			time.Sleep(time.Minute)
@@ -165,11 +163,8 @@ func TestA503SaysNothingOfAnEarlierRequest(t *testing.T) {
 }
 
 // forwards sends a request to the admin address of a worker, with what another worker says of it.
-func (w *fake) forwards(said string, changes ...func(*http.Request)) *http.Response {
+func (w *fake) forwards(said string) *http.Response {
 	r := httptest.NewRequestWithContext(w.app.t.Context(), "POST", "http://"+w.name+":9090"+Prefix+pay, strings.NewReader(`1`))
-	for _, change := range changes {
-		change(r)
-	}
 	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set(forwardedHeader, "to="+w.name+"&request="+numberOf("0123456789abcdef", "local", protocol.Address{Type: account, ID: "c-7"})+"&wait=1s&path=/p&"+said)
 	answer, err := hopsOf(w.app).RoundTrip(r)
@@ -180,39 +175,13 @@ func (w *fake) forwards(said string, changes ...func(*http.Request)) *http.Respo
 	return answer
 }
 
-func TestAnOlderWorkerGetsNoRefusalThatItWouldPassOn(t *testing.T) {
-	inBubble(t, func(t *testing.T, _ *application, w *fake) {
-		w.filled = account
-		for said, want := range map[string]string{"repeated=false": outcomePending, "repeated=true": outcomeMoving} {
-			if got := w.forwards(said).Header.Get(outcomeHeader); got != want {
-				t.Errorf("%s: the outcome is %s, want %s", said, got, want)
-			}
-		}
-	})
-}
-
-// An older worker says "repeated" also at the first attempt of these requests.
-func TestAnOlderWorkerGetsTheRefusalOfAFetchAndOfARequestWithAKey(t *testing.T) {
-	inBubble(t, func(t *testing.T, _ *application, w *fake) {
-		w.filled = account
-		for want, change := range map[string]func(*http.Request){
-			outcomeNotFound: func(r *http.Request) { r.Method, r.URL.RawQuery = "GET", "request="+strings.Repeat("0", 2*numberBytes) },
-			outcomePending:  func(r *http.Request) { r.Header.Set("Idempotency-Key", "17") },
-		} {
-			if got := w.forwards("repeated=true", change).Header.Get(outcomeHeader); got != want {
-				t.Errorf("the outcome is %s, want %s", got, want)
-			}
-		}
-	})
-}
-
 func TestAForwardedRequestThatComesLateOrTwiceCountsOnce(t *testing.T) {
 	inBubble(t, func(t *testing.T, a *application, w *fake) {
 		calls := 0
 		w.function = func(w *fake, m message) { calls++; echo(w, m) }
-		w.forwards("repeated=true")
+		w.forwards("ingress=0")
 		a.own(w) // so that the row is on disk only
-		if got := w.forwards("repeated=false"); got.StatusCode != 200 || calls != 1 {
+		if got := w.forwards("ingress=0"); got.StatusCode != 200 || calls != 1 {
 			t.Errorf("status %d after %d calls", got.StatusCode, calls)
 		}
 	})
@@ -307,8 +276,8 @@ func TestAForwardedRequestIsReadByTheSameIngress(t *testing.T) {
 		w.function = func(w *fake, m message) { w.send(*m.caller, "shop/Paid", m.typename) }
 		w.serve("127.0.0.1:1", "shop/Pay", "127.0.0.1:2", "shop/Refund")
 		b.request("POST", pay, `1`).gets(200, "shop/Refund")
-		if got := w.forwards("listen=127.0.0.1:3"); got.Header.Get(outcomeHeader) != outcomeMoving {
-			t.Errorf("for an older worker, an ingress was guessed: status %d", got.StatusCode)
+		if got := w.forwards("ingress=2"); got.Header.Get(outcomeHeader) != outcomeMoving {
+			t.Errorf("for an index that the module lacks, an ingress was guessed: status %d", got.StatusCode)
 		}
 
 		w.serve("127.0.0.1:2", "shop/Refund", "127.0.0.1:1", "shop/Refund")
@@ -357,7 +326,7 @@ func TestRequestsGoOnWhileTheValueTypeChangesFromWorkerToWorker(t *testing.T) {
 	})
 }
 
-// An older owner reads a request by its own valueType, and every owner selects the query by its own module.
+// Two attempts of one request may differ, because every owner selects the query by its own module.
 func TestARequestWithoutAKeyIsNeverOneWithAnotherBody(t *testing.T) {
 	inBubble(t, func(_ *testing.T, a *application, _ *fake) {
 		b := a.join("b", nil)
@@ -369,14 +338,6 @@ func TestARequestWithoutAKeyIsNeverOneWithAnotherBody(t *testing.T) {
 		asks := b.request("POST", pay, `1`)
 		time.Sleep(time.Second)
 		asks.gets(200, "1")
-	})
-}
-
-func TestAnOlderOwnersMalformedHeaderIsNotAskedForAgain(t *testing.T) {
-	inBubble(t, func(_ *testing.T, a *application, _ *fake) {
-		b := a.join("b", nil)
-		b.ForwardBy(fails(fmt.Errorf("transport connection broken: %w", textproto.ProtocolError("malformed MIME header line"))))
-		b.request("POST", pay, `1`).gets(502, "header")
 	})
 }
 

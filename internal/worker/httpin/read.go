@@ -28,8 +28,8 @@ import (
 const (
 	// readsAtOnce bounds the reads that are in the store. Each holds up to maxBody, and a thread while it waits for the disk.
 	readsAtOnce = 64
-	// readNumber and readQuery stand for the request in a read that is forwarded. The query names no request, so an older owner refuses it. Without
-	// a query, that owner could take the GET for a handshake, and make a message of it.
+	// readNumber and readQuery stand for the request in a read that is forwarded. The query names no request, so an owner whose module makes the
+	// caller anonymous refuses it. Without a query, that owner could take the GET for a handshake, and make a message of it.
 	readNumber = "00000000000000000000000000000000"
 	readQuery  = "request=states"
 	// etagBytes is how much of the body's hash is in the ETag.

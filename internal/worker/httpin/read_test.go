@@ -206,18 +206,11 @@ func TestAnOwnerThatKnowsNoSuchReadCausesNo404(t *testing.T) {
 		a.store("c-7", "secret", values.Long, "1")
 		w.request("GET", "/shop/account/c-7", "").reads(`{"limit":9}`)
 
-		older := a.join("older", func(in *module.HTTPIngress) {
-			in.Functions[0].ValueType, in.Functions[0].Handshake = protocol.WebRequestType, true
-		})
-		a.own(older)
-		w.ForwardBy(transport(func(r *http.Request) (*http.Response, error) { // an older worker does not see the names
-			r.Header.Set(forwardedHeader, strings.ReplaceAll(r.Header.Get(forwardedHeader), "state=", "unknown="))
-			return hopsOf(a).RoundTrip(r)
-		}))
+		w.ForwardBy(says(404, outcomeNotFound, "no endpoint of the worker's module serves function shop/account"))
 		w.do(w.Moved)
 		c := w.request("GET", "/shop/account/c-7", "")
 		time.Sleep(time.Minute)
-		c.gets(503, "does not know of reads")
+		c.gets(503, "does not serve its function")
 	})
 }
 

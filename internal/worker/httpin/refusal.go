@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// A reply of this worker has its reason as a field. A reply of another worker has only its text, which parseDetail reads. Workers of all versions
-// search for these phrases, so the phrases must stay as they are.
+// A reply of this worker has its reason as a field. A reply of another worker has only its text, which parseDetail reads. Workers of 0.9.0
+// search for these phrases during a rolling upgrade, so the phrases must stay as they are.
 const (
 	// nothingAccepted begins the detail of a 503 when it is proven that the message has no effect, and notAccepted when that holds for one request.
 	nothingAccepted = "nothing was accepted: "

@@ -149,7 +149,7 @@ func (e *exchange) assignNumber(caller, key string, function *module.HTTPFunctio
 		number := hash(parts...)
 		e.number, e.keep, e.repeated = hex.EncodeToString(number[:numberBytes]), e.server.KeepAnswers, true
 	case f.is():
-		e.number, e.repeated = f.number, f.repeated || !isNumberOf(f.number, caller, e.to)
+		e.number, e.repeated = f.number, !isNumberOf(f.number, caller, e.to)
 	default:
 		var random [numberBytes / 2]byte
 		_, _ = rand.Read(random[:]) // it never fails

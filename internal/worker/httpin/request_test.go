@@ -144,7 +144,7 @@ func TestAForwardedRequestLeavesThoseOfOthersAlone(t *testing.T) {
 		r := httptest.NewRequestWithContext(t.Context(), "POST", Prefix+pay, strings.NewReader("2"))
 		r.Header.Set("Content-Type", "application/json")
 		r.Header.Set("Authorization", "Bearer b")
-		f := forwarded{to: "a", number: number, listen: "127.0.0.1:0", path: pay}
+		f := forwarded{to: "a", number: number, ingress: "0", path: pay}
 		r.Header.Set(forwardedHeader, f.header())
 		answer := httptest.NewRecorder()
 		w.Service.ServeHTTP(answer, r)

@@ -16,13 +16,13 @@ import (
 const (
 	// watchShare says that watches get a third of maxOpen. Anonymous senders get half, and both together must leave places for the others.
 	watchShare = 3
-	// askAgainAfter is the pause before an owner is asked again that has not waited: it stops, has a shorter wait, or is of an older version.
+	// askAgainAfter is the pause before an owner is asked again that has not waited: it stops, or has a shorter wait.
 	askAgainAfter = 500 * time.Millisecond
 	// appliedHeader tells a client that its read was one that waits, so that the client needs no pause before the next one.
 	appliedHeader = "Preference-Applied"
 )
 
-// isWatch reports whether a read waits for a change. A forwarded read has to say so, because older workers send a wait with every read.
+// isWatch reports whether a read waits for a change. A forwarded read has to say so, because every forwarded request has a wait.
 func (e *exchange) isWatch() bool {
 	if e.forwarded.is() {
 		return e.forwarded.watch
@@ -49,7 +49,7 @@ func (e *exchange) watch(ctx context.Context, p *places) *reply {
 	r := e.run(ctx)
 	for !e.forwarded.is() && e.isUnchanged(r) && e.mayWait() {
 		if s.polling.Allow(time.Now(), time.Minute) {
-			s.service.log.Info("reads that wait for a change ask the owner of their address again and again, because it stops, is older, or has a shorter wait",
+			s.service.log.Info("reads that wait for a change ask the owner of their address again and again, because it stops, or has a shorter wait",
 				"listen", s.Listen, "every", askAgainAfter)
 		}
 		e.await(ctx, nil, backoff.Jitter(askAgainAfter, 0.5, 1.5))

@@ -138,19 +138,15 @@ func TestAWorkerThatStopsEndsItsWatchesAtOnce(t *testing.T) {
 	})
 }
 
-func TestAWatchAsksAnOlderOwnerAgain(t *testing.T) {
+func TestAWatchAsksAgainIfTheOwnerHasNotWaited(t *testing.T) {
 	inBubble(t, func(t *testing.T, a *application, _ *fake) {
-		a.own(a.join("older", withRead))
+		a.own(a.join("owner", withRead))
 		w := a.join("b", withRead)
 		var asked atomic.Int64
 		w.ForwardBy(transport(func(r *http.Request) (*http.Response, error) {
 			asked.Add(1)
 			r.Header.Set(forwardedHeader, strings.ReplaceAll(r.Header.Get(forwardedHeader), "watch=", "unknown="))
-			answer, err := hopsOf(a).RoundTrip(r)
-			if err == nil && answer.StatusCode == http.StatusNotFound {
-				answer.Header.Del("ETag")
-			}
-			return answer, err
+			return hopsOf(a).RoundTrip(r)
 		}))
 		for _, balance := range []string{"1", "2"} {
 			c := w.watch(w.etag())
