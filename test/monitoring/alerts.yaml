@@ -152,9 +152,9 @@ tests:
   - name: runs of workflows fail, also the first one that ends
     interval: 1m
     input_series:
-      - {series: 'statefun_workflow_runs_total{job="shop", function="shop/first", state="failed"}', values: '_x55 1x5'}
-      - {series: 'statefun_workflow_runs_total{job="shop", function="shop/again", state="failed"}', values: '1x55 2x5'}
-      - {series: 'statefun_workflow_runs_total{job="shop", function="shop/mended", state="failed"}', values: '3x60'}
+      - {series: 'statefun_workflow_unexpected_failures_total{job="shop", function="shop/first"}', values: '_x55 1x5'}
+      - {series: 'statefun_workflow_unexpected_failures_total{job="shop", function="shop/again"}', values: '1x55 2x5'}
+      - {series: 'statefun_workflow_unexpected_failures_total{job="shop", function="shop/mended"}', values: '3x60'}
       - {series: 'statefun_workflow_runs_total{job="shop", function="shop/mended", state="done"}', values: '0+1x60'}
     promql_expr_test:
       - expr: 'count by (alertname, function) (ALERTS{alertstate="firing"})'

@@ -92,14 +92,10 @@ groups:
           runbook_url: docs/operate/troubleshooting.md#dead-letters
       - alert: StatefunWorkflowRunsFail
         # A series begins with the first run that ends, and increase() does not see its first value.
-        # Workers of 0.5.0 lack the first metric, so all their failed runs count.
         expr: >-
           round(sum by (namespace, job, function) (
           (max_over_time(statefun_workflow_unexpected_failures_total[10m]) unless statefun_workflow_unexpected_failures_total offset 10m)
-          or increase(statefun_workflow_unexpected_failures_total[10m])
-          or ignoring (state) (
-          (statefun_workflow_runs_total{state="failed"} unless statefun_workflow_runs_total{state="failed"} offset 10m)
-          or increase(statefun_workflow_runs_total{state="failed"}[10m])))) > 0
+          or increase(statefun_workflow_unexpected_failures_total[10m]))) > 0
         labels:
           severity: warning
         annotations:
