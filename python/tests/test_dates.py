@@ -90,7 +90,7 @@ def test_a_repeated_call_is_equal_although_the_clock_has_moved(monkeypatch):
     assert rings(kit) == [START + SECOND]
 
 
-def test_an_older_worker_gets_a_delay_and_a_message_without_an_id_still_has_its_date(monkeypatch):
+def test_a_runtime_without_dates_gets_a_delay_and_a_message_without_an_id_still_has_its_date(monkeypatch):
     monkeypatch.setattr(time, "time_ns", lambda: 946_684_800 * 10**9)
     app = alarm(at=START + 5 * SECOND)
     answer = app.call(write_call(address(function_head("test/clock"), "a"), {}, [(b"", app._encode("set"))]))

@@ -166,7 +166,7 @@ def test_a_key_whose_schema_was_refused_is_neither_none_nor_the_id():
         received(dataclass_of("Change", op=str), table("lines")[:1], see)
 
 
-def test_the_id_does_not_stand_in_for_a_key_that_an_older_worker_has_left_out():
+def test_the_id_does_not_stand_in_for_a_key_that_the_message_lacks():
     def see(ctx, _):
         ctx.message._headers = [(TOPIC, b"in")]
         return ctx.message.key

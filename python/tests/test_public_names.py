@@ -1,4 +1,4 @@
-"""A public name is promised for ever, so each new one is a decision: it has to be added to public_names.txt."""
+"""Editors offer each public name to users, so a change of them is a decision: it has to be made in public_names.txt too."""
 
 import importlib
 import inspect
@@ -29,5 +29,5 @@ def public_names():
 
 def test_the_public_names_are_those_of_the_list():
     listed, found = set(Path(__file__).with_name("public_names.txt").read_text().split()), public_names()
-    assert not listed - found, "programs may use these names: keep them"
+    assert not listed - found, "keep these names if the manual of the last release shows them, or else remove them from public_names.txt"
     assert not found - listed, "begin these names with an underscore, or add them to public_names.txt"

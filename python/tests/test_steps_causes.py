@@ -44,7 +44,7 @@ def test_failed_knows_the_class_and_its_bases(by_child):
     assert said(program(by_child=by_child)) == "[True, True, False, False]"
 
 
-def test_the_report_of_a_released_server_names_only_the_class(monkeypatch):
+def test_a_stored_report_without_classes_names_only_the_class(monkeypatch):
     monkeypatch.setattr(attempts, "class_names", lambda _: ())
     assert said(program(by_child=False)) == "[True, False, False, False]"
 

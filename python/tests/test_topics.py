@@ -104,11 +104,9 @@ def test_one_tagged_class_can_be_picked_from_a_topic():
 
 
 @pytest.mark.parametrize("value", ["all orders", 12, {"partitions": 3}, ["a"], Order(5), dict, list[int], print])
-def test_a_value_of_a_dict_that_is_no_class_of_messages_is_ignored(value, caplog):
-    kit, got = reading({"orders": value}, Order | Payment)
-    kit.produce("orders", {"cents": 5}, key="k")
-    assert got == [("k", Order(5))]
-    assert "the value for the topic orders is no class of messages" in caplog.text
+def test_a_value_of_a_dict_that_is_no_class_of_messages_is_refused(value):
+    with pytest.raises((TypeError, ValueError), match=r"the topic orders: .*(class of the records belongs|cannot be a message)"):
+        reading({"orders": value}, Order | Payment)
 
 
 @pytest.mark.parametrize("settings", [{}, {"registry": "http://127.0.0.1:8081"}])
@@ -172,7 +170,7 @@ def test_the_module_has_all_keys_of_a_topic():
     events = sf.Topic("events", id_header="who", type_field="t", types={1: Order, "no": Payment}, other_types="invalid", tombstones="skip")
     table = sf.Topic("table", Order | None, id_key_field="id", key_format="connect-json", value_format="connect-json", first=True)
     declare(app, "f", [events, table], Order | Payment | None)
-    assert " ".join(write(app, Addresses()).partition("  topics:")[2].partition("\n  keyFormat")[0].split()) == (
+    assert " ".join(write(app, Addresses()).partition("  topics:")[2].partition("---")[0].split()) == (
         "- topic: events valueFormat: registry targets: [shop/f] keyFormat: text id: header: who typeFrom: field: t "
         'types: "1": shop/Order "no": shop/Payment otherTypes: invalid tombstones: skip '
         "- topic: table valueType: shop/Order valueFormat: connect-json targets: [shop/f] keyFormat: connect-json id: keyField: id "
@@ -188,15 +186,6 @@ def test_other_programs_get_no_new_keys(annotation, settings):
     app = sf.App("shop", **settings)
     declare(app, "f", "in", annotation)
     assert ingress_topics(app)["in"].keys() <= {"topic", "valueType", "valueFormat", "targets", "keyFormat"}
-    assert "UUIDSerializer" not in write(app, Addresses())
-
-
-@pytest.mark.parametrize("settings", [{}, {"registry": "http://127.0.0.1:8081", "registry_keys": True}])
-@pytest.mark.parametrize("keys", [{"id": "a"}, {"first": True}, {"type_header": "t", "types": {"a": Order}}])
-def test_the_module_has_a_word_that_older_workers_refuse(keys, settings):
-    app = sf.App("shop", **settings)
-    declare(app, "f", sf.Topic("in", **keys), Order)
-    assert write(app, Addresses()).count("\n  keyFormat: UUIDSerializer  # ") == 1
 
 
 def test_two_functions_share_a_topic():
@@ -213,6 +202,7 @@ def test_two_functions_share_a_topic():
         (sf.Topic("in", first=True), Placed, "first"),
         (sf.Topic("in", key_format="long"), Placed, "keyFormat"),
         ({"in": Placed | Cancelled}, Placed | Cancelled, "types"),
+        ("in", Placed | Cancelled, "types"),
         ("in", Placed | None, "tombstones"),
     ],
 )
@@ -222,14 +212,6 @@ def test_a_conflict_names_the_key_and_both_functions(topic, annotation, key):
     declare(app, "two", topic, annotation)
     with pytest.raises(TypeError, match=f"the topic in are read with {key}: .* for shop/one, and .* for shop/two: give both"):
         write(app, Addresses())
-
-
-def test_functions_that_agree_only_on_their_first_class_keep_their_module(caplog):
-    app = sf.App("shop")
-    declare(app, "one", "in", Placed | Cancelled)
-    declare(app, "two", "in", Placed)
-    assert "typeFrom" not in write(app, Addresses())
-    assert "all are read as the first class" in caplog.text
 
 
 @pytest.mark.parametrize(

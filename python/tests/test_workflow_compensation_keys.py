@@ -322,7 +322,7 @@ def test_the_keys_of_many_compensations_are_in_the_pages(replays, monkeypatch):
     assert agency.retry("book t41") == ["book t40", "give_back t40"]
 
 
-def test_the_preview_names_the_compensations_also_for_an_older_worker():
+def test_the_preview_names_the_compensations_in_both_lists_with_a_new_key():
     agency, names = Agency(trip, "book Venice"), ["run give_back"]
     assert agency.preview() == {"compensations": names}
     assert agency.preview(new_key=True) == {"compensations": names, "keysMayChange": names}

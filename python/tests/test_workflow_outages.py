@@ -75,7 +75,7 @@ def test_a_late_signal_does_not_keep_out_one_of_another_topic_that_was_in_time()
         assert out(kit) == ["yes"], seed
 
 
-def test_with_an_older_worker_a_signal_that_has_come_first_still_counts(monkeypatch):
+def test_without_the_times_of_a_timer_a_signal_that_has_come_first_still_counts(monkeypatch):
     monkeypatch.setattr(TestKit, "_delivered", lambda _, message: message.value)
     kit = kit_of(approval, signals=[Note, Veto])
     write(kit, Go(), -DAY)

@@ -25,7 +25,7 @@ _FIRST_BYTES, _DEEP_SAMPLE = 64 << 10, 1000
 
 
 class Attributes:
-    """The attributes of the objects of one class. A released program may keep scratch values among
+    """The attributes of the objects of one class. A program may keep scratch values among
     them, so a lost one gets one warning, and fails no call."""
 
     def __init__(self, cls: Any) -> None:

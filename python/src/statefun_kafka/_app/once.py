@@ -41,7 +41,7 @@ _NAMES = """WITH RECURSIVE names (name) AS (
 # such name can cover records of another, also after an ingress is removed, so no ranges of that partition are copied any more.
 _KEPT_APART = -2
 _MARK = f"SELECT 1 FROM statefun_written WHERE {_PARTITION} AND stop_offset = {_KEPT_APART}"
-_UNKNOWN_EPOCH = -1  # of a record that an older worker has stored, as a waiting message or a dead letter
+_UNKNOWN_EPOCH = -1  # of a record that was stored without its epoch, as a waiting message or a dead letter
 
 # IF NOT EXISTS alone races, and needs the right to create even if the table exists.
 _CREATE = f"""DO $$ BEGIN IF to_regclass('statefun_written') IS NULL THEN

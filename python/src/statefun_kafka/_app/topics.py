@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import dataclasses
 import re
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
 from types import NoneType
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, get_args
 
 from .._codec.read import Reader
 from .._codec.tags import Tags, tag_fields, tags_of
-from .log import log
 from .messages import Tick
 from .types import SIMPLE, Value, is_record, members, message_types
 
@@ -103,6 +102,8 @@ def _problems_of_types(topic: Topic) -> Iterable[str]:
         yield "a dict of topics has classes as its values: give an sf.Topic alone or in a list"
     if isinstance(topic.type, str):
         yield f"{topic.type!r} is a text, where the class of the records belongs: for the field with the id, write id={topic.type!r}"
+    if not isinstance(topic.type, Hashable):
+        yield f"{topic.type!r} stands where the class of the records belongs: give a class, or several as A | B"
     if topic.types is None:
         return
     if not isinstance(topic.types, Mapping) or not topic.types or not all(map(_spelling, topic.types)):
@@ -137,27 +138,11 @@ def _path_to(key: str) -> str:
 def topics_in(argument: Topics) -> tuple[Topic, ...]:
     """The value of topic= or signal_topics=, without its short forms."""
     if isinstance(argument, Mapping):
-        return tuple(_topic_of_dict(name, cls) for name, cls in argument.items())
+        return tuple(Topic(name, cls) for name, cls in argument.items())
     listed = argument if isinstance(argument, Iterable) and not isinstance(argument, str) else [argument]
     topics = [each if isinstance(each, Topic) else Topic(each) for each in listed]
     # The order of a set changes from run to run, and so would the module.
     return tuple(sorted(topics, key=lambda each: each.name) if isinstance(argument, set | frozenset) else topics)
-
-
-def _topic_of_dict(name: str, value: Any) -> Topic:
-    """Released versions read only the keys of a dict, so a program may have descriptions or settings as its values."""
-    if (
-        value is None
-        or isinstance(value, Topic)
-        or any(isinstance(cls, type) and (cls in SIMPLE or is_record(cls)) for cls in members(value))
-    ):
-        return Topic(name, value)
-    log.warning(
-        'the value for the topic %s is no class of messages, and is ignored: give a class, a list of names, or sf.Topic("%s", id=…)',
-        name,
-        name,
-    )
-    return Topic(name)
 
 
 def classes_in(topic: Topic) -> list[Any]:
@@ -170,14 +155,8 @@ class Subscription(NamedTuple):
 
     keys: dict[str, Any]
     """The keys of the topic in the module, with an empty list of targets."""
-    is_bare: bool
-    """Whether the program gives only the name of the topic."""
     reaches: list[str] | None
     """The names in Topic.reaches."""
-
-    def needs_new_worker(self) -> bool:
-        """Whether a released worker would misread the topic. It reads a bare topic as it always has."""
-        return not self.is_bare and not self.keys.keys().isdisjoint(("id", "typeFrom", "first"))
 
 
 def subscriptions(app: App, topics: Sequence[Topic], annotated: Sequence[Any], takes: Collection[bytes] | None) -> dict[str, Subscription]:
@@ -189,7 +168,7 @@ def subscriptions(app: App, topics: Sequence[Topic], annotated: Sequence[Any], t
             keys = _keys(app, topic, [each for each in annotated if each is not NoneType or topic in with_none], takes)
         except TypeError as error:
             raise TypeError(f"the topic {topic.name}: {error}") from None
-        if found.setdefault(topic.name, Subscription(keys, _is_bare(topic), _reached(topic))).keys != keys:
+        if found.setdefault(topic.name, Subscription(keys, _reached(topic))).keys != keys:
             raise TypeError(f"it has the topic {topic.name} twice: name it once, as sf.Topic(…, types={{…}}) if it has several classes")
     if found and NoneType in annotated and not any(each.keys.get("tombstones") == "null" for each in found.values()):
         raise TypeError(
@@ -221,11 +200,7 @@ def _shared(name: str, by_function: dict[str, Subscription]) -> dict[str, Any]:
     wishes = {function: each.keys for function, each in by_function.items()}
     if conflict := _conflict(wishes):
         advice = "give both the same sf.Topic, or let one function read the topic and send to the other"
-        # Released versions ignore tags, and accept functions that agree only on their first class.
-        wishes = {function: {key: keys[key] for key in keys if key not in ("typeFrom", "types")} for function, keys in wishes.items()}
-        if not all(each.is_bare for each in by_function.values()) or _conflict(wishes):
-            raise TypeError(f"the records of the topic {name} {conflict}: {advice}")
-        log.warning("the records of the topic %s %s, so all are read as the first class: %s", name, conflict, advice)
+        raise TypeError(f"the records of the topic {name} {conflict}: {advice}")
     return next(iter(wishes.values())) | {"targets": list(wishes)}
 
 
@@ -271,7 +246,7 @@ def _keys(app: App, topic: Topic, annotated: Sequence[Any], takes: Collection[by
         _check_bytes([usual, *types.values()])
     has_null = keys["valueFormat"] in JSON_FORMATS and all(is_record(cls) and cls is not Value for cls in (usual, *types.values()))
     tombstones = _tombstones(topic, annotated, has_null=has_null)
-    # Beside types, valueType is for records that name none. A bare topic keeps it, because released versions ask no record for a tag.
+    # Beside types, valueType is for records that name none. A bare topic keeps it, so its records need no tag.
     if types and not _is_bare(topic):
         keys["valueType"] = TOMBSTONE if tombstones == "null" else None
     return (
@@ -292,7 +267,7 @@ def _keys(app: App, topic: Topic, annotated: Sequence[Any], takes: Collection[by
 
 
 def _check_bytes(classes: list[Any]) -> None:
-    """With other formats this is only a warning, because released programs may decode the text themselves."""
+    """With other formats this is only a warning, because a program may decode the text themselves."""
     if fields := [field for cls in classes if is_record(cls) for field in Reader(cls).bytes_as_text()]:
         raise TypeError(f"{fields[0]} would get the base64 of its column: set val_json_bytes and ser_json_bytes of the model to 'base64'")
 

@@ -19,7 +19,7 @@ _REMEDY = 'declare an int, or write value_format="debezium" for the JSON of Debe
 
 
 class Time(Scalar):
-    """A datetime, date, time or timedelta. Pydantic goes on guessing the unit of a number, because released programs rely on that."""
+    """A datetime, date, time or timedelta. Pydantic goes on guessing the unit of a number, as the manual says."""
 
     def __init__(self, annotation: Any, mode: Mode, cls: Any, rule: Rule, field: str, on_warning: Callable[[], None]) -> None:
         super().__init__(annotation, mode, cls, rule)

@@ -200,7 +200,7 @@ class Exchange:
     def _final_error(self, got: Response) -> ClientError:
         reason, status = got.reason(), got.status
         if not got.is_problem() and status not in _OF_A_GATEWAY:
-            advice = "Check that the URL leads to the HTTP ingress of workers newer than 0.5.0, and that the module has no answer: false"
+            advice = "Check that the URL leads to the HTTP ingress of a worker, and that the module has no answer: false"
             if 300 <= status < 400 and (location := got.headers.get("location")):
                 reason, advice = f"status {status} redirects to {location}", "The client follows no redirect: give it the final URL"
             return self.error(OutcomeUnknown if self.key else ClientError, f"no function has answered: {reason}", status, advice)
@@ -225,7 +225,7 @@ class Exchange:
     def _unsettled(self, reason: str) -> ClientError:
         again = f"send it again with key={self.key!r}"
         if self._query:
-            causes = "its function is down, fails or does not reply, or a worker or server is not newer than 0.5.0"
+            causes = "its function is down, fails or does not reply"
             if version := self.headers.get(VERSION_HEADER):
                 causes = f"no server has version={version} yet, or {causes}"
             advice = f"The message is committed. Perhaps {causes}. For the answer, {again}"

@@ -205,7 +205,7 @@ def _raise_failure(exchange: Exchange, got: Response) -> None:
 
 
 def _check_readable(exchange: Exchange, got: Response, names: list[str], *, is_own: bool) -> None:
-    """A state that the worker hides would seem to have its default. Workers up to 0.6.0 do not say which states they open.
+    """A state that the worker hides would seem to have its default. A proxy may drop the header that names the open states.
 
     Another program may open only a part of a class on purpose, so that is no error.
     """

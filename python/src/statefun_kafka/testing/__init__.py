@@ -11,7 +11,6 @@ The functions are called by the code that serves them, with requests as a worker
 """
 
 from ._async_kit import AsyncTestKit
-from ._kit import M as M  # a type variable that released versions have here
 from ._kit import TestKit
 from ._outputs import DeadLetter, Record, SentMessage, SentRequest
 from ._refusals import Deployment

@@ -89,7 +89,7 @@ class Retry:
     run: str = ""
     """With epoch, it names the history that is meant, so that the same message again does nothing."""
     epoch: int = 0
-    # It is unset by default, so that a Retry which a workflow sends has the bytes that it had with older SDKs.
+    # It is unset by default, so that a Retry which a workflow sends has the bytes that stored journals expect.
     accept_key_change: Any = field(default=msgspec.UNSET, repr=False, kw_only=True)
     """True lets a run with numbered versions go on although a fix may give an attempted step another key."""
 

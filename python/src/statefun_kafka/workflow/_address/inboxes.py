@@ -106,7 +106,7 @@ def forget_overflow(inbox: Inbox) -> int:
 
 
 def _size(signal: Packed) -> int:
-    """The small fields that an older SDK drops do not count. If it drops a kept form, the inbox seems fuller until it is empty."""
+    """The small fields do not count, because the size in a stored inbox may have been added up without them."""
     return len(to_json(msgspec.structs.replace(signal, at=0, source="", seen=NO_JSON if signal.seen == IN_VALUE else signal.seen)))
 
 

@@ -22,7 +22,7 @@ from .._replay.run import Run
 def overdue(header: str | None) -> range:
     """From when a timer or a probe was due until it fired. A signal with a still later time has a wrong clock, because it has come already.
 
-    An older worker sets no header. Then no signal is late, and the order of arrival decides.
+    Without the header, no signal is late, and the order of arrival decides.
     """
     due, fired = map(int, header.split()) if header else (0, -1)
     return range(due, fired + 1)

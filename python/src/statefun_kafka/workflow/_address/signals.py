@@ -121,7 +121,7 @@ def _receive(call: Call, run: Run, inbox: Inbox) -> bool:
 
 
 def _hand_out(call: Call, run: Run, inbox: Inbox, signal: Packed) -> None:
-    if signal.at:  # which an older SDK has not noted
+    if signal.at:  # which a stored signal may lack
         call.at = max(signal.at, run.recorder.now)
     run.finish(run.receivers()[signal.type], call.at, inboxes.remove(inbox, signal))
 
@@ -131,7 +131,7 @@ def end_timer(call: Call, tag: str, overdue: range) -> None:
     at, inbox = call.at, call.states.inbox
     while (step := call.open_step(tag)) is not None and (run := call.run) and not run.has_ended():
         if inbox:
-            inbox.probing = False  # that probe may be lost, and an older SDK ignores one that names an ended timer
+            inbox.probing = False  # that probe may be lost
         earlier = probes.earlier_date(run, overdue.start)
         late = range(earlier.due, overdue.stop) if earlier else overdue
         if inbox and (signal := probes.next_in_time(inbox, run.receivers(), late)):
@@ -170,7 +170,7 @@ def make_room(call: Call, packed: Packed) -> None:
 
 
 def _send_probe(call: Call, inbox: Inbox, timer: Tag) -> None:
-    """The probe names the timer as a reply would. An older SDK drops such a reply, and then hands out the signals that wait.
+    """The probe names the timer as a reply would. Stored probes have that form.
 
     The probe has a token because the timers have one: a worker lets delayed messages with a token wait longer than others.
     """

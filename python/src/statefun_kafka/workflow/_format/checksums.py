@@ -42,7 +42,7 @@ _MOST_WORDS = 256
 _ALL_MARKS = range(1 << 64)
 _WORD = re.compile(r"[^\s/?&=:,]+")
 _NUMBERS = frozenset((int, bool, float, Decimal, UUID))
-# The fields that the SDK's own messages have gained. No digest covers them, because a server with an older SDK replays the same journal.
+# The fields that the SDK's own messages have gained. No digest covers them, because stored journals have digests without them.
 _ADDED_FIELDS = ((Retry, "accept_key_change"),)
 
 

@@ -1,7 +1,7 @@
 """Puts messages into a journal, and takes them out again.
 
 With Rules.validates_once, a message is validated when it comes, and the run gets it from its kept form: see _codec/kept.py. Until it
-is in the journal of such a run, it also has the JSON of a message, for older runs and an older SDK, which validate it in each replay.
+is in the journal of such a run, it also has the JSON of a message, for stored runs without that rule, which validate it in each replay.
 """
 
 import math
@@ -154,7 +154,7 @@ def for_journal(packed: Packed, kinds: Kinds | None, rules: Rules) -> Packed:
         return msgspec.structs.replace(packed, seen=NO_JSON) if seen else packed
     if seen == IN_VALUE or kinds is None or packed.type not in kinds.keepers:
         return packed
-    seen = seen or _kept(kinds.unpack(packed), packed.type)  # such as for wf.restart, or if an older SDK has stored it
+    seen = seen or _kept(kinds.unpack(packed), packed.type)  # such as for wf.restart, or if it was stored without a kept form
     return Packed(packed.type, seen, seen=IN_VALUE) if seen else packed
 
 

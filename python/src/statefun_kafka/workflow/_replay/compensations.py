@@ -78,7 +78,7 @@ class Compensations:
         if not key and self._is_same_step(entry, work, usual):
             key = usual
         if not key or (spent[key].undoes and self._undoes_new_work(work, spent[key].epoch)):
-            # Within a handler even a key that is not spent may be used: an older SDK has noted nothing in its retries.
+            # Within a handler even a key that is not spent may be used: the retries of 0.8.0 and earlier have noted no spent keys.
             key = own_key(journal, entry) if work.handler or usual in spent else usual
         entry.own_key = "" if key == usual else key
 
