@@ -14,7 +14,7 @@ import (
 //
 //	key    the target's id, so that its partition is the one Kafka's default partitioner gives it
 //	value  the stored envelope
-//	header "delayed", without a value, if it is a delayed message whose time has come. Older workers ignore it
+//	header "delayed", without a value, if it is a delayed message whose time has come
 //	header "t", last, with the message's time in 8 bytes, unless the record's timestamp will do. Likewise
 
 const (

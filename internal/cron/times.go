@@ -46,7 +46,7 @@ const (
 func (t *Times) EitherDay() bool { return t.eitherDay }
 
 // Rule names the times for a stored position: all versions compute the same times for the same rule. The rule is the expression and the zone,
-// except that "0 3 */1 * mon" becomes "0 3 * * mon", because older versions have planned a time on every day under the first name.
+// except that "0 3 */1 * mon" becomes "0 3 * * mon", because stored positions under the first name were planned with a time on every day.
 func (t *Times) Rule() string { return t.expression + " " + t.zone.String() }
 
 // Next returns the first time that is strictly after the given one, in the zone. There always is one, because Parse refuses an expression that

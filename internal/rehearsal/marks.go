@@ -9,7 +9,7 @@ import (
 )
 
 // sdkMarks are the places, as in place.inType, that the Python SDK writes for its own use, and that
-// an earlier release did not write. They say nothing of the user's code.
+// the recorded calls of an earlier release lack. They say nothing of the user's code.
 var sdkMarks = []string{
 	workflow.JournalType + ".suspends",
 	workflow.HistoryType + ".suspends",

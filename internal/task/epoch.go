@@ -13,10 +13,10 @@ import (
 // that of the leader who wrote it.
 //
 // A source remembers the newest epoch that it was read in, and writes it into its progress row. So it is committed with the
-// position, also for a topic of another cluster, where no group has offsets. It stands behind the transaction's id, which
-// programs of all versions carry along and never take apart; a row that an older version wrote has none.
+// position, also for a topic of another cluster, where no group has offsets. It stands behind the transaction's id. The
+// progress rows of the first releases have none.
 
-// UnknownEpoch is the leader epoch of a source that has read nothing yet, or whose progress an older version wrote.
+// UnknownEpoch is the leader epoch of a source that has read nothing yet, or whose stored progress row has no epoch.
 const UnknownEpoch int32 = -1
 
 const epochMark = " leader-epoch="

@@ -10,8 +10,8 @@ import (
 )
 
 // Forgetting an address deletes its states, whether they are declared or not, and the delayed
-// messages that it has sent to itself. It has no rows of its own, so standbys, backups and older
-// workers need to know nothing of it. Maps are cleared, which leaves their entries to the sweep.
+// messages that it has sent to itself. It has no rows of its own, so standbys and backups
+// need to know nothing of it. Maps are cleared, which leaves their entries to the sweep.
 //
 // Delayed messages to and from other addresses stay, and so do a pause and the messages in the queue,
 // also timers that have fired. Only an operator's forget drops some of those (ownmessages.go).

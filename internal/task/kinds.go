@@ -11,7 +11,7 @@ import (
 )
 
 // RowKind is what a row means to the user of an application, by its name in reports. There are more of them than kinds of keys in package
-// state: a new thing is stored under a key that older versions keep, such as that of a state value.
+// state: a new thing is stored under a key that the previous release keeps, such as that of a state value.
 type RowKind string
 
 // The kinds of rows. RowKinds describes them.

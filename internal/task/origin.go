@@ -36,7 +36,7 @@ func PlaceOf(o *Origin) *Place {
 	return new(o.Place())
 }
 
-// Epoch is the leader epoch of the record, or UnknownEpoch if an older version has stored the message.
+// Epoch is the leader epoch of the record, or UnknownEpoch if the message was stored without one.
 func (o Origin) Epoch() int32 { return int32(o.epoch) - 1 }
 
 // In returns the origin with a leader epoch.

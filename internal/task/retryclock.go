@@ -116,7 +116,7 @@ func (cs *retryClocks) remove(q *Queue) {
 }
 
 // restore must follow the restore of the queues. It deletes the clocks whose messages are
-// done, which an older worker leaves behind.
+// done, which a release without these clocks has left in the changelog.
 func (cs *retryClocks) restore(find func(protocol.Address) *Queue) error {
 	from, to := state.PrefixRange(state.NamespacePrefix(state.KindExpiry, states.RetryClockNamespace))
 	err := cs.rows.Store.Scan(from, to, 0, func(key, row []byte) error {

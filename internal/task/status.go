@@ -58,7 +58,7 @@ type Waiting struct {
 	Invocation []byte // shared: do not write to it
 	Arrived    time.Time
 	InCall     bool
-	Origin     *Origin // the ingress record that it was; nil: it was none, or an older version took it in
+	Origin     *Origin // the ingress record that it was; nil: it was none, or it was stored without its origin
 }
 
 // Messages returns the first messages of an address that are not done, at most limit. It reads those that are only on disk.

@@ -19,7 +19,7 @@ type Local struct {
 }
 
 // uncheckedBase is added to a partition of Local.Unchecked, which is then encoded as a position of 0.
-// Earlier releases refuse a new field, but ignore a partition that the topic does not have.
+// 0.9.0 writes and reads this form during a rolling upgrade, and would refuse a new field.
 const uncheckedBase = 1 << 30
 
 // localVersion is the first byte of an encoded Local.

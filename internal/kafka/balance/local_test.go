@@ -104,7 +104,8 @@ func FuzzFollows(f *testing.F) {
 	})
 }
 
-func TestUncheckedCopiesLookLikePositionsToEarlierReleases(t *testing.T) {
+// 0.9.0 writes and reads this form during a rolling upgrade.
+func TestUncheckedCopiesAreEncodedAsPositions(t *testing.T) {
 	l := Local{Positions: map[int32]int64{0: 7, 5: 128}, Unchecked: []int32{5}}
 	b, plain := AppendLocal(nil, l), AppendLocal(nil, Local{Positions: map[int32]int64{0: 7, 5: 128, 1<<30 + 5: 0}})
 	if back, err := ParseLocal(b); err != nil || !reflect.DeepEqual(back, l) || string(b) != string(plain) {

@@ -58,10 +58,10 @@ func (e *MisplacedError) Fix() string {
 }
 
 // CheckLayout looks at the oldest rows of a changelog, and returns MisplacedError if they are not where its number of partitions puts them.
-// A record of the number would be simpler, but older applications have none.
+// A record of the number would be simpler, but stored changelogs have none.
 //
 // Partition 0 was there from the beginning, so it decides if it has enough ids. Then a worker can start while others have no leader. New
-// partitions prove nothing: workers of earlier versions may have written to them, and those rows are in their place.
+// partitions prove nothing: releases without this check may have written to them, and those rows are in their place.
 func (c *Client) CheckLayout(ctx context.Context, changelog string, partitions int32) error {
 	bounds, err := c.Bounds(ctx, changelog)
 	if err != nil {

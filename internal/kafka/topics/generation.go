@@ -36,7 +36,7 @@ func ChangelogOf(applicationID string, generation int) string {
 }
 
 // RescaleJournal is the name of the topic that exists while a rescale, or the import of a savepoint, is incomplete. Both use the same
-// topic because workers of every version refuse to start beside it.
+// topic because workers refuse to start beside it.
 func RescaleJournal(applicationID string) string { return applicationID + "-rescale-journal" }
 
 // ImportPartitions is how many partitions the journal of an import has. That of a rescale has one: the number tells them apart without

@@ -54,7 +54,7 @@ func NewFinisher(brokers *cluster.Client, producing kafka.Settings, group string
 var (
 	// ErrUnfinished says that the last transaction of an id is over for its coordinator, but is not proven to have ended on all partitions.
 	ErrUnfinished = errors.New("the last transaction may still be open")
-	// ErrOutcomeErased says that a transaction lacks a marker, and that its id was initialized or used since, as earlier versions do. It comes in a
+	// ErrOutcomeErased says that a transaction lacks a marker, and that its id was initialized or used since, as by a release without this check. It comes in a
 	// cluster.PartitionError.
 	ErrOutcomeErased = errors.New("Kafka has left out its marker, and no longer knows whether it was committed: see docs/operate/kafka.md")
 

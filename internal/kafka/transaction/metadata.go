@@ -10,17 +10,18 @@ import (
 )
 
 // Metadata stands beside each committed offset. It proves the outcome of a transaction whose end was not acknowledged, and
-// names the producer for people who look at the group.
+// names the producer for people who look at the group. Groups have stored its words, and 0.9.0 reads
+// them during a rolling upgrade, so the words and their order must stay.
 type Metadata struct {
 	Transaction, Producer string
-	// Admin is the admin address of the worker that owns the partition; empty: it has none, or runs an older version. It stands in
-	// the producer's word, which no version takes apart for anything else.
+	// Admin is the admin address of the worker that owns the partition; empty: it has none. It stands in
+	// the producer's word, last.
 	Admin string
 	// Recording is the run in which the calls of the partition's last transaction were recorded (package recording); empty: they were not.
-	// It stands in the producer's word too, before Admin, which version 0.2.0 reads to the end of the word.
+	// It stands in the producer's word too, before Admin, which is read to the end of the word.
 	Recording string
 	// Reading says how far the owner has read beyond the offset (package horizon). It stands in the producer's word too, first. It has no space and no
-	// semicolon, and no hyphen, at which released versions split that word.
+	// semicolon.
 	Reading string
 	Guess   bool // written with a barrier, before the progress rows were known; never compared
 }

@@ -13,7 +13,7 @@ import (
 // transaction has written, so anybody else would have to search all topics of the cluster.
 
 // releasedTimeout is the transaction time-out by which a released id is known. Whoever initializes
-// the id again replaces it, also a worker of an earlier version.
+// the id again replaces it.
 const releasedTimeout = 989 * time.Millisecond
 
 // isReleased reports whether the last transaction of an id is proven to have ended everywhere.

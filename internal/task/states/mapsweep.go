@@ -47,7 +47,7 @@ type passKind uint8
 const (
 	passOverMarks passKind = iota
 	// passOverAll follows a takeover once. It finds the maps whose entries expire, and those whose
-	// heads were deleted without a mark, as an older worker does.
+	// heads were deleted without a mark, as in changelogs that 0.5.0 and earlier wrote to.
 	passOverAll
 	// passOverExpiring has the entries of one map in all addresses of a function.
 	passOverExpiring

@@ -127,8 +127,8 @@ type Message struct {
 	Time, Cost int64
 }
 
-// The row of a Message is that of a timer, which every version keeps and delivers. All such rows have
-// one early date, so a restore finds them in their order, and an older worker fires them first. The
+// The row of a Message is that of a timer. All such rows have
+// one early date, so a restore finds them in their order. The
 // token has the message's time.
 const (
 	messageDate  = eventtime.Unknown

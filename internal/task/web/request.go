@@ -59,8 +59,8 @@ type Request struct {
 	// Sender tells who may see the answer, and Content what was sent. Both are hashes.
 	Sender  [senderBytes]byte
 	Content [contentBytes]byte
-	// Type and Value are the answer. With GivenUp, a Value says why the message is invalid. That is no status of its own, so that older
-	// workers understand the row.
+	// Type and Value are the answer. With GivenUp, a Value says why the message is invalid. Stored rows have no status of its
+	// own for that.
 	Type  string
 	Value []byte
 }

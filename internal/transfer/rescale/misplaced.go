@@ -29,7 +29,7 @@ import (
 //	waiting messages  the same, in front of those that came there later
 //	read positions    where their source belongs now; of two the one that is further
 //
-// Workers of earlier versions have run on such topics. Functions then began again without their state, so an address may have states in
+// Releases without the check of the layout have run on such topics. Functions then began again without their state, so an address may have states in
 // both places. What it had first is kept, because it has the whole history up to then; what began again goes into a file.
 
 // A misplacedError reports a row that lies in another partition than it belongs to.

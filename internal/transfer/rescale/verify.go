@@ -47,7 +47,7 @@ func (j *job) readBack(ctx context.Context, spans map[int32]offline.Span) (*tall
 	s.tally.readBack = true
 	rows := int64(0)
 	for p := range j.to.partitions {
-		from, to := state.KindRange(state.KindBarrier) // the rows that mark the start, of which released versions write fewer
+		from, to := state.KindRange(state.KindBarrier) // the rows that mark the start, of which a changelog of an earlier release has fewer
 		err := store.Scan(p, from, to, 0, func(_, _ []byte) error {
 			rows++
 			return nil

@@ -14,7 +14,7 @@ type dates struct {
 
 // take returns a delayed message without the header of its date, and the date. The zero time means that the message's delay counts.
 //
-// An older worker stores and delivers the header. A function that passes such a message on with a delay would send the old date with it, and get
+// A timer that a release without dates has stored still has the header. A function that passes such a message on with a delay would send the old date with it, and get
 // the message back at once, for ever. So a date that has come with the call does not count. If the function has meant it, the delay is right too.
 func (d *dates) take(argument []byte) ([]byte, time.Time, error) {
 	due, err := protocol.DueOf(argument)

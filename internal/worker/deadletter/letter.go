@@ -30,7 +30,7 @@ type Letter struct {
 	LeftOut   int               // bytes of the value, if the topic did not take it
 
 	lostHeaders bool      // the topic did not take them
-	topicID     *[16]byte // of an invalid record; nil: an older version wrote the letter
+	topicID     *[16]byte // of an invalid record; nil: the stored letter has none
 
 	Attempts              int // that failed in a row, 0: not known
 	FirstFailure          time.Time

@@ -26,7 +26,7 @@ const (
 )
 
 // serverRefusals are in the texts with which the servers of our SDKs refuse a call by themselves.
-// Released SDKs give these the same statuses as a function's errors.
+// Our SDKs, also those of 0.9.0, give these the same statuses as a function's errors.
 var serverRefusals = []string{"the server is stopping", "the worker does not offer the feature", "there is no function "}
 
 func causeOf(err error) cause {

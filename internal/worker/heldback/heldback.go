@@ -34,7 +34,7 @@ import (
 
 // Set has everything that is held back for one worker.
 type Set struct {
-	// Mail has the messages for the mailbox topic that an older worker has held back, and those that must stay behind them.
+	// Mail has the messages for the mailbox topic that 0.7.0 and earlier held back, and those that must stay behind them.
 	Mail *Queue
 	// Keyed and Keyless hold dead letters with and without a key. They are separate because a compacted topic refuses only those without.
 	Keyed, Keyless *Queue

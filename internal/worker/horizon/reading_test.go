@@ -29,9 +29,6 @@ func TestAnotherWorkerReadsWhatAnOwnerTells(t *testing.T) {
 		for i, s := range owner.Sources()[:2] {
 			m := transaction.Metadata{Transaction: "w/1", Producer: "app-w-0", Recording: "r", Admin: "http://w", Reading: g.Reading(owner, s)}
 			offsets[all[i]] = cluster.Offset{At: s.Written(), Metadata: m.String()}
-			if worker, _ := transaction.WorkerOf("app", m.Producer+";read="+m.Reading); worker != "w" {
-				t.Errorf("a released version finds the worker %q in %s", worker, m)
-			}
 		}
 		found := positionsOf(Question{Mailbox: "mailbox", Partitions: 1}, all, offsets)
 		for i, s := range owner.Sources() {

@@ -18,7 +18,7 @@ import (
 //  1. The ends of the tables are listed. If an earlier load has reached the same ends, that is all.
 //  2. The committed positions of the tables reach those ends. Each row is then in a mailbox, or stored: processed, or a pending row.
 //  3. The rows in ALL mailboxes are stored, up to the ends after the second step, because a record may lead
-//     to a message for any partition. Of an older owner only the position is known, so all its messages count.
+//     to a message for any partition. If only the position of an owner is known, all its messages count.
 //
 // Unlike for a timer, it is not enough that a row is read. After a crash it would be read again, behind the pending rows that later records have led to.
 //

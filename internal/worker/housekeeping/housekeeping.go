@@ -38,7 +38,6 @@ const (
 	// forgetLettersEvery is how often the worker removes the marks of dead letters that retention has deleted.
 	forgetLettersEvery = 10 * time.Minute
 	// touchShare is how often an idle partition is committed within the retention of tombstones, so that its state on disk does not count as old.
-	// Released versions would not use it.
 	touchShare = 8
 )
 

@@ -23,7 +23,7 @@ func TestTheHeadersOfTheModuleAreItsOwn(t *testing.T) {
 	}
 }
 
-// An older worker refuses a stored request with the key share, even an empty one. The other values must keep their bytes.
+// A worker of 0.9.0 refuses a stored request with the key share, even an empty one. The other values must keep their bytes.
 func TestTheShareIsStoredOutsideTheJSON(t *testing.T) {
 	for given, want := range map[string]stored{
 		`{ "path": "a", "json": {"share": 1} }`:                    {value: []byte(`{ "path": "a", "json": {"share": 1} }`)},

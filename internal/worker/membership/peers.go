@@ -95,7 +95,7 @@ func addMovingPartitions(live []cluster.Member, beside map[int32]transaction.Met
 const rackPrefix = "admin="
 
 // RackOf is the rack with which a worker joins the group, so that others find its admin address also while it has no partitions. The rack is
-// the only free text of a member that both group protocols report and that workers of all versions ignore. The member fetches nothing, so it needs
+// the only free text of a member that both group protocols report and that workers use for nothing else. The member fetches nothing, so it needs
 // no real one.
 //
 // Workers send their callers' tokens to that address, and Kafka lets a user join the group who has no right on any topic. So the address is signed
@@ -109,7 +109,7 @@ func RackOf(worker, admin string, changelog [16]byte) string {
 	return rackPrefix + admin + " " + hex.EncodeToString(mac.Sum(nil)[:16])
 }
 
-// adminOf returns a worker's admin address from the offset metadata of one of its partitions, where all versions write it, or else from its rack. During a
+// adminOf returns a worker's admin address from the offset metadata of one of its partitions, or else from its rack. During a
 // take-over the metadata still has the previous owner's address, so the writer's name must match.
 func adminOf(m cluster.Member, beside map[int32]transaction.Metadata, changelog [16]byte) string {
 	for _, p := range m.Owns {

@@ -108,7 +108,7 @@ func (p *Declarations) Hindrances() (list []control.Hindrance) {
 		if held.NoWiring {
 			h.What = fmt.Sprintf("the server sends no header Statefun-Wiring, so failed messages of %s wait", held.Function)
 			h.Why = "without the header, the workers cannot tell whether the code fits the module"
-			h.Advice = "Upgrade an old SDK, or let the proxy pass the header on. For a server of your own, " +
+			h.Advice = "Let the proxy pass the header on. For a server of your own, " +
 				"or to do without this check, override the endpoint with wiring: null"
 		}
 		if held.Topic != "" {

@@ -37,7 +37,7 @@ func (rs *Readers) MayHaveRows(f *Feed) bool {
 }
 
 // mayBeRow reports whether a message of the mailbox may be a row of one of the tables. A record
-// lacks its origin if an old version has passed it on, or if its names are very long.
+// lacks its origin if a release without origins has written it to the mailbox, or if its names are very long.
 func mayBeRow(e protocol.Envelope, tables []string) bool {
 	if len(tables) == 0 {
 		return false

@@ -46,7 +46,7 @@ func parse(r *kgo.Record) (e entry) {
 	if IsRecord(r) && (string(r.Headers[0].Value) != format || json.Unmarshal(r.Value, &e) != nil) {
 		return entry{Since: r.Timestamp, Gap: &control.RunGap{From: r.Timestamp, To: r.Timestamp, Why: "a record cannot be read: ask a newer worker"}}
 	}
-	if e.Run != nil && e.Run.FailedUnexpectedly() { // Workers of 0.5.0 do not record this.
+	if e.Run != nil && e.Run.FailedUnexpectedly() { // The records that 0.5.0 stored lack this.
 		e.Run.Unexpected = true
 	}
 	return e

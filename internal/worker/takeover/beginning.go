@@ -107,7 +107,7 @@ func (e *Env) keepsStart(ctx context.Context, id int32, start int64, needed cert
 }
 
 // predatesIngresses reports whether a time is that of the partition's first ingress row, or earlier. A
-// changelog of a released version has no better sign of its start.
+// changelog that the first releases began has no better sign of its start.
 func (e *Env) predatesIngresses(id int32, at time.Time) (predates bool, err error) {
 	const produced = time.Second // a row gets its timestamp a little after it is made
 	rows, later := 0, 0

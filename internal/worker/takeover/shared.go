@@ -107,7 +107,7 @@ func (r *renaming) has(ingress string) (bool, error) {
 	return err == nil && state.SameTopic(i.TopicID, r.Sources.TopicID(r.topic)), err
 }
 
-// findOwner reads the owner rows. Earlier versions wrote none: then the plain position is that of the first ingress without
+// findOwner reads the owner rows. A changelog of the first releases has none: then the plain position is that of the first ingress without
 // one of its own.
 func (r *renaming) findOwner() (marked bool, err error) {
 	for _, q := range r.Sources.PartitionsOf(r.topic, r.id) {

@@ -12,7 +12,7 @@ import (
 )
 
 // Mail writes the records of the mailbox topic: messages whose receiver may be on another worker. It
-// exists beside Next because older workers held such messages back in the outbox, and new messages
+// exists beside Next because 0.7.0 and earlier held such messages back in the outbox, and new messages
 // must not overtake those.
 type Mail struct {
 	next  *Next
@@ -26,7 +26,7 @@ func NewMail(next *Next, count int32, held *heldback.Queue, log *slog.Logger) *M
 	return &Mail{next: next, count: count, held: held, log: log}
 }
 
-// AddRecord adds a message from a partition to the next transaction. If an older worker has left messages in the partition's outbox, the
+// AddRecord adds a message from a partition to the next transaction. If 0.7.0 or earlier has left messages in the partition's outbox, the
 // message goes behind them, which keeps their order.
 func (m *Mail) AddRecord(from int32, r *kgo.Record) {
 	p := m.next.partitions.Get(from)
