@@ -25,7 +25,7 @@ func compareByKey[T any](t *testing.T, values statefun.Type[T]) {
 	t.Helper()
 	samples := [][]byte{nil, {}, []byte("12"), []byte("é"), []byte("\xff"), bytes.Repeat([]byte("1"), argumentKept)}
 	for _, functions := range [][]statefun.TypeName{{"a/b"}, {"a/b", "c/d/e", "a/b"}, {"a/b", "/f"}, {"a/\xff"}} {
-		quick, general := Topics("a/in", values, ByKey[T](functions...), "in").source().route(nil), throughRouter(values.Name(), decoderOf(values, nil), Route[T](ByKey[T](functions...)))
+		quick, general := Topics("a/in", values, ByKey[T](functions...), "in").source().route(nil), throughRouter(values.Name(), statefun.RecordDecoder(values, nil), Route[T](ByKey[T](functions...)))
 		for i := range len(samples) * len(samples) {
 			r := &kgo.Record{Key: samples[i/len(samples)], Value: samples[i%len(samples)]}
 			if got, want := routed(quick, r), routed(general, r); got != want {

@@ -10,7 +10,6 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/ingress"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/modulehooks"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -52,13 +51,13 @@ func (d *draft) module(a *App) (*module.Module, error) {
 	if o.DevBroker {
 		brokers = []string{cmp.Or(slices.Concat(o.Brokers, []string{freePort})...)}
 	}
-	assembled, err := modulehooks.AssembleGenerated(d.stepEgresses(), o.Modules, d.parts, module.Options{
+	m, err := module.Assemble(o.Modules, d.parts, module.Options{
 		Getenv: o.getenv(), ApplicationID: a.id, Brokers: brokers, OneCluster: o.DevBroker, Check: kafka.Check, Reader: wording.Programmer,
+		Generated: d.stepEgresses(),
 	})
 	if err != nil {
 		return nil, err
 	}
-	m := assembled.(*module.Module)
 	d.bindRoutes(m, a.log)
 	d.warnOfAdminOptions(a)
 	m.Warnings = append(m.Warnings, d.warnings...)

@@ -49,7 +49,7 @@ func Sink[T any](app *App, id statefun.TypeName, t statefun.Type[T], deliver fun
 			d.add(at, fmt.Sprintf("sink %q: the type of its values is missing", id), "make it with statefun.JSON, Protobuf, Bytes or NewType")
 		}
 		d.parts.Sinks = append(d.parts.Sinks, module.Sink{ID: parsed, Position: at})
-		decode := decoderOf(t, app.log)
+		decode := statefun.RecordDecoder(t, app.log)
 		d.sinks[parsed] = outbox.Callback(func(ctx context.Context, item outbox.Item) error {
 			if !app.callbacks.enter() {
 				return ErrStopped

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/inprocess"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
@@ -63,7 +62,7 @@ func BenchmarkCounterInProcess(b *testing.B) {
 	forCounterRequests(b, func(b *testing.B, r *protocol.Request) {
 		e := module.DefaultEndpoint()
 		e.Transport = module.DefaultTransport(module.TransportInProcess)
-		p, ctx := NewInProcess(&e, inprocess.Of(counterHandler(b)), Shared{}), b.Context()
+		p, ctx := NewInProcess(&e, statefun.InProcess(counterHandler(b)), Shared{}), b.Context()
 		var a protocol.Answer
 		var series Series
 		for b.Loop() {

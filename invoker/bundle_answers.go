@@ -11,8 +11,6 @@ import (
 	"net/http"
 	"sync"
 	"time"
-
-	"github.com/statefun-kafka/statefun-kafka/internal/redact"
 )
 
 // roomPatience is how long an answer may wait for room while others come behind it on the same connection.
@@ -86,7 +84,7 @@ func (b *Bundle) readAnswer(cn *conn, r *bufio.Reader, head []byte) error {
 		if _, err := io.ReadFull(r, text); err != nil {
 			return err
 		}
-		failure := refusal(status, redact.HideURLOf(c.endpoint, oneLine(text)), min(after, longestRetryAfter), after > 0)
+		failure := refusal(status, c.endpoint.HideURLSecrets(oneLine(text)), min(after, longestRetryAfter), after > 0)
 		if status == http.StatusRequestEntityTooLarge {
 			failure = &Error{Kind: KindRequestTooLarge, Status: status, Err: ErrTooLarge}
 		}

@@ -40,11 +40,6 @@ func (in *Ingress) SourceName(topic string) string {
 // knows nothing of such a topic's positions.
 func HasIngressID(sourceName string) bool { return strings.Contains(sourceName, ":") }
 
-// IsForeign is HasIngressID.
-//
-// Deprecated: use HasIngressID. Programs written for the first release call it.
-func IsForeign(sourceName string) bool { return HasIngressID(sourceName) }
-
 // brokerList splits a list of bootstrap servers into a set: sorted, each once, host names in lower case.
 func brokerList(address string) []string {
 	var brokers []string
@@ -147,12 +142,10 @@ func (r *reader) eachAddress(visit func(address []string) (otherCluster []string
 	for i := range r.module.Ingresses {
 		in := &r.module.Ingresses[i]
 		in.OtherCluster = visit(brokerList(in.Address))
-		in.Elsewhere = in.OtherCluster
 	}
 	for i := range r.module.Egresses {
 		e := &r.module.Egresses[i]
 		e.OtherCluster = visit(brokerList(e.Address))
-		e.Elsewhere = e.OtherCluster
 	}
 }
 

@@ -10,17 +10,9 @@ import (
 // shortestInQuery is the length from which a value in the query of a URL is taken for a secret. Shorter ones are words and versions.
 const shortestInQuery = 12
 
-func init() {
-	redact.HideURLOf = func(e any, text string) string { return e.(*Endpoint).hideEcho(text) }
-	redact.WithPlaceholders = func(m any, text string) string { return m.(*Module).withPlaceholders(text) }
-}
-
-// HideEcho takes the secrets of the endpoint's URL out of the beginning of an error page: servers and gateways repeat the URL that they refuse.
-//
-// Deprecated: The worker does this by itself, and a program has no need to.
-func (e *Endpoint) HideEcho(text string) string { return e.hideEcho(text) }
-
-func (e *Endpoint) hideEcho(text string) string {
+// HideURLSecrets takes the secrets of the endpoint's URL out of the beginning of an error page:
+// servers and gateways repeat the URL that they refuse.
+func (e *Endpoint) HideURLSecrets(text string) string {
 	var secrets []redact.Secret
 	add := func(value string, unescape func(string) (string, error)) {
 		secrets = append(secrets, redact.New(value, shortestSecret, redact.LongPieces))

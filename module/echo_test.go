@@ -4,7 +4,6 @@ import (
 	"net/url"
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/redact"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/leaks"
 )
 
@@ -16,7 +15,7 @@ func TestAnErrorPageDoesNotRepeatTheSecretsOfTheURL(t *testing.T) {
 		"Cannot POST /p4th-t0":                                    "Cannot POST /…",
 		"field v: want 2":                                         "field v: want 2",
 	} {
-		if got := e.HideEcho(page); got != want {
+		if got := e.HideURLSecrets(page); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -24,10 +23,10 @@ func TestAnErrorPageDoesNotRepeatTheSecretsOfTheURL(t *testing.T) {
 
 func TestNoSecretLeaksFromAnErrorPage(t *testing.T) {
 	leaks.Check(t, "…", func(secret, text string) string {
-		return redact.HideURLOf(&Endpoint{inPath: []filling{{value: url.PathEscape(secret)}}}, text)
+		return (&Endpoint{inPath: []filling{{value: url.PathEscape(secret)}}}).HideURLSecrets(text)
 	})
 	leaks.Check(t, "…", func(secret, text string) string {
-		return redact.HideURLOf(&Endpoint{URLPathTemplate: "https://gateway/?code=" + url.QueryEscape(secret)}, text)
+		return (&Endpoint{URLPathTemplate: "https://gateway/?code=" + url.QueryEscape(secret)}).HideURLSecrets(text)
 	})
 }
 

@@ -32,10 +32,7 @@ type Sink struct {
 // Assemble is Load for a program: files and parts are checked as one module, and overrides in the files change parts too. There
 // may be no files. The error is of type Errors and has all problems of both.
 func Assemble(files []string, parts Parts, opt Options) (*Module, error) {
-	return assembleWith(newReader(opt), files, parts)
-}
-
-func assembleWith(r *reader, files []string, parts Parts) (*Module, error) {
+	r := newReader(opt)
 	docs := offerToOverrides(r, &parts)
 	r.readAll(files)
 	r.program(parts, docs)

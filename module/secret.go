@@ -166,13 +166,10 @@ func hideMatches(text string, secrets []filling, match redact.Match) string {
 // Hide puts the placeholders of secrets in the place of their values, in a text about the module.
 func (m *Module) Hide(text string) string { return hideSecrets(text, m.secrets) }
 
-// WithPlaceholders does so for all placeholders, also those that are no secrets, unless their values are too short to be recognized. Workers with the
-// same files and different environments get the same text from their printed modules.
-//
-// Deprecated: It serves only the comparison of workers. Use Hide for a text that may have secrets.
-func (m *Module) WithPlaceholders(text string) string { return m.withPlaceholders(text) }
-
-func (m *Module) withPlaceholders(text string) string {
+// RestorePlaceholders is Hide for all placeholders, also those that are no secrets, unless their
+// values are too short to be recognized. Workers with the same files and different environments get
+// the same text from their printed modules.
+func (m *Module) RestorePlaceholders(text string) string {
 	for _, one := range m.filled {
 		text = replaceText(text, one)
 	}

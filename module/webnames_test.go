@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/webnames"
 )
 
 func webFunction(keys string) string {
@@ -59,12 +61,12 @@ func TestAStarLeavesSecretsOutAndANamedSecretGetsAWarning(t *testing.T) {
 		"Ce-Partitionkey": true, "Ce-Authtype": true, "Stripe-Signature": true, "x-gitlab-token": true, "Authorization": false, "Cookie": false, "X-Api-Key": false,
 		"X-Auth": false, "X-Amzn-Oidc-Data": false, "Cf-Access-Jwt-Assertion": false, "statefun.kafka/id": false, "Statefun-Forwarded": false, "Connection": false,
 	} {
-		if f.GetsHeader(name) != want {
+		if webnames.HeaderPasses(f.Headers, name) != want {
 			t.Errorf("header %s reaches the function: %t", name, !want)
 		}
 	}
 	for name, want := range map[string]bool{"team": true, "access_token": false, "api_key": false, "key": false, "client_secret": false} {
-		if f.GetsParameter(name) != want {
+		if webnames.ParameterPasses(f.Query, name) != want {
 			t.Errorf("parameter %s reaches the function: %t", name, !want)
 		}
 	}

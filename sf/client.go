@@ -47,23 +47,7 @@ type CallOptions struct {
 // A ClientError says why a [Client] has no result. With [errors.Is], it also says what has become of the
 // message: see [ErrRefused]. If it is none of those errors, the function has answered with a status
 // from 400, an answer cannot be read or fetched, or the worker does not know the function.
-type ClientError struct {
-	// Reason has the words of the worker or the function, without the address and the advice.
-	Reason string
-	// Status is the HTTP status, if an answer has decided the outcome.
-	Status int
-	// Key is the idempotency key, with which the message can be sent again.
-	Key string
-
-	text   string
-	causes []error
-}
-
-// Error names the message, the reason and what to do.
-func (e *ClientError) Error() string { return e.text }
-
-// Unwrap returns the outcome, and the errors of the context and the network.
-func (e *ClientError) Unwrap() []error { return e.causes }
+type ClientError = webclient.ClientError
 
 // These errors say what has become of a [Client]'s message.
 var (
@@ -77,12 +61,6 @@ var (
 	// ErrOutcomeUnknown means that the message may have been accepted. Send it again with the Key of the error.
 	ErrOutcomeUnknown = webclient.ErrOutcomeUnknown
 )
-
-func init() {
-	webclient.Export = func(f webclient.Failure) error {
-		return &ClientError{Reason: f.Reason, Status: f.Status, Key: f.Key, text: f.Text, causes: f.Causes}
-	}
-}
 
 // Call sends a message to the address with that id, and waits for the reply. If R is [Answer], or has
 // a method HTTPStatus, a reply with any status is no error.

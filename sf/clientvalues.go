@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
 	"github.com/statefun-kafka/statefun-kafka/sf/internal/webclient"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
@@ -82,7 +81,7 @@ func replyOf[R any](namespace string, got *webclient.Response) (reply R, err err
 	case isAnswer && wantsWhole:
 		*whole = wholeAnswer(got)
 	case isAnswer && t.Implements(reflect.TypeFor[withStatus]()) && len(got.Body) > 0:
-		err = decodeBody(namespace, got.Body, v)
+		err = DecodeBody(namespace, got.Body, v)
 	case got.Status >= http.StatusBadRequest:
 		return reply, got.Fail(got.Reason(), "")
 	case t == noReplyType:
@@ -91,25 +90,13 @@ func replyOf[R any](namespace string, got *webclient.Response) (reply R, err err
 	case got.Type() != typeName(namespace, t):
 		err = fmt.Errorf("it has the type %s, and not %s", got.Type(), typeName(namespace, t))
 	default:
-		err = decodeBody(namespace, got.Body, v)
+		err = DecodeBody(namespace, got.Body, v)
 	}
 	if err != nil {
 		var none R
 		return none, got.Fail("the answer cannot be read: "+err.Error(), "The message has taken effect", err)
 	}
 	return reply, nil
-}
-
-func decodeBody(namespace string, body []byte, into reflect.Value) error {
-	switch t := into.Type(); {
-	case t.Kind() == reflect.String:
-		into.SetString(string(body))
-		return nil
-	case isJSON(t) || isSimple(typeName(namespace, t)):
-		return sdkhooks.ReadWholeJSON(body, into.Addr().Interface())
-	default:
-		return messageCodec(t).decode(body, into)
-	}
 }
 
 func wholeAnswer(got *webclient.Response) Answer {
@@ -145,7 +132,7 @@ func (f readableField) fill(text []byte) error {
 	case f.isJSON:
 		return f.decode(text, f.value)
 	case isSimple(f.typename):
-		return sdkhooks.ReadJSON(text, f.value.Addr().Interface())
+		return readJSON(text, f.value.Addr().Interface())
 	case !strings.HasSuffix(name, "/bytes") && !strings.HasPrefix(name, "type.googleapis.com/"):
 		return fmt.Errorf("a read does not give the exact bytes of the type %s", name)
 	}

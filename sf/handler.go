@@ -12,7 +12,7 @@ import (
 	"strings"
 	"unsafe"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/jsontype"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
@@ -141,7 +141,7 @@ func accept[M any](f *function, sender string) *handler {
 	}
 	t, call := readType[M](f.builder.Name), callOf[M](f, h)
 	own, ofOutside, ownPrefix := reflect.TypeFor[M](), outsideType[M](f.builder.Name), f.builder.Name+"/"
-	refusesNull := own.Kind() == reflect.Struct && builtIn[own] == nil && !sdkhooks.HasOwnEncoding(own)
+	refusesNull := own.Kind() == reflect.Struct && builtIn[own] == nil && !jsontype.HasOwnEncoding(own)
 	hasDurations := holds(own, func(part reflect.Type) bool { return part == durationType })
 	dependsOnSender := isJSON(own) // Only JSON from outside has rules of its own.
 	f.routes[t.Name()] = func(ctx *Context, m statefun.Message) error {

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/inprocess"
 	"github.com/statefun-kafka/statefun-kafka/sf"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/statefun/statefuntest"
@@ -83,7 +82,7 @@ func BenchmarkRecords(b *testing.B) {
 }
 
 func benchmarkInProcess(b *testing.B, h *statefun.Handler, r *protocol.Request) {
-	call, answer := inprocess.Of(h), &protocol.Answer{}
+	call, answer := statefun.InProcess(h), &protocol.Answer{}
 	b.ReportAllocs()
 	for b.Loop() {
 		protocol.ResetAnswer(answer)

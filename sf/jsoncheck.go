@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/jsontype"
 )
 
 // A jsonUse says how much a value must keep on its way through JSON.
@@ -20,9 +20,13 @@ const (
 )
 
 // checkJSON refuses what JSON would lose of a type: now, or after a field is renamed. Package
-// statefun knows the rules of JSON, and only warns, because its programs are older than that check.
+// statefun only warns of the same mistakes.
 func (f *function) checkJSON(t reflect.Type, use jsonUse) {
-	for _, problem := range sdkhooks.JSONProblems(reflect.PointerTo(t), use != ofOutside) {
+	problemsOf := jsontype.OfState // The application reads its messages back too.
+	if use == ofOutside {
+		problemsOf = jsontype.OfMessage
+	}
+	for _, problem := range problemsOf(reflect.PointerTo(t)) {
 		f.refuse("%s", problem)
 	}
 	eachPart(t, map[reflect.Type]bool{}, func(part reflect.Type) {
@@ -34,7 +38,7 @@ func (f *function) checkJSON(t reflect.Type, use jsonUse) {
 			f.refuse("%s has a value of the type any, which does not come back from JSON as it was: use a concrete type or json.RawMessage", t)
 		case readsIntoCopy(part):
 			f.refuse("UnmarshalJSON or UnmarshalText of %s would fill only a copy: give it the receiver *%s", part, part.Name())
-		case part.Kind() == reflect.Struct && !sdkhooks.HasOwnEncoding(part) && part.PkgPath() != "database/sql": // Its Null types have no tags.
+		case part.Kind() == reflect.Struct && !jsontype.HasOwnEncoding(part) && part.PkgPath() != "database/sql": // Its Null types have no tags.
 			f.checkKeys(part, use)
 		}
 	})
@@ -71,7 +75,7 @@ func eachPart(t reflect.Type, seen map[reflect.Type]bool, visit func(reflect.Typ
 	}
 	seen[t] = true
 	visit(t)
-	if sdkhooks.HasOwnEncoding(t) {
+	if jsontype.HasOwnEncoding(t) {
 		return
 	}
 	switch t.Kind() {

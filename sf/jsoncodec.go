@@ -15,7 +15,9 @@ import (
 	"unsafe"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/plainjson"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/jsontype"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/lenient"
+	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
 var timeType = reflect.TypeFor[time.Time]()
@@ -115,7 +117,7 @@ func generalJSONCodec(t reflect.Type) codec {
 // come back as a nil pointer. The result is not valid for other types.
 func emptyBehindPointer(t reflect.Type) reflect.Value {
 	switch target := withoutPointer(t); {
-	case target == t || sdkhooks.HasOwnEncoding(target):
+	case target == t || jsontype.HasOwnEncoding(target):
 	case target.Kind() == reflect.Slice:
 		return reflect.MakeSlice(target, 0, 0)
 	case target.Kind() == reflect.Map:
@@ -140,7 +142,7 @@ func findChange(v reflect.Value) (path, fault string) {
 		if _, offset := v.Interface().(time.Time).Zone(); offset%60 != 0 {
 			return "", "has a zone whose offset has seconds, which JSON drops: convert the time with UTC()"
 		}
-	case !v.CanInterface() && v.Kind() != reflect.Struct, v.Type().PkgPath() != "" && sdkhooks.HasOwnEncoding(v.Type()):
+	case !v.CanInterface() && v.Kind() != reflect.Struct, v.Type().PkgPath() != "" && jsontype.HasOwnEncoding(v.Type()):
 	case v.Kind() == reflect.String && !utf8.ValidString(v.String()):
 		return "", "is not UTF-8, so JSON would change it: use []byte, or cut texts between their runes"
 	case v.CanFloat() && (math.IsNaN(v.Float()) || math.IsInf(v.Float(), 0)):
@@ -183,4 +185,12 @@ func findChangeInEntries(v reflect.Value) (path, fault string) {
 		}
 	}
 	return "", ""
+}
+
+// readJSON reads JSON of another program, as a message is read.
+func readJSON(src []byte, into any) error { return statefun.ReadJSONWith(lenient.Reader{}, src, into) }
+
+// readWholeJSON is readJSON that refuses an object without a field that its struct needs.
+func readWholeJSON(src []byte, into any) error {
+	return statefun.ReadJSONWith(lenient.Reader{NeedsFields: true}, src, into)
 }

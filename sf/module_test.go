@@ -19,7 +19,7 @@ import (
 
 func planOf(t *testing.T, app *sf.App) *plan.App {
 	t.Helper()
-	p, err := plan.Of(app)
+	p, err := sf.PlanOf(app)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/inprocess"
 	"github.com/statefun-kafka/statefun-kafka/sf"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/seed"
@@ -63,11 +62,11 @@ func (j *Jotter[X]) Jot(ctx *sf.Context, n int64) error {
 	return nil
 }
 
-func jotterOf[X any](t *testing.T) inprocess.Function {
+func jotterOf[X any](t *testing.T) protocol.Function {
 	h, _, err := sf.New("t", sf.Func("f", Jotter[X]{}, sf.From[int64]{})).Handler(t.Context())
 	equal(t, err, nil)
 	h.Logger = slog.New(slog.DiscardHandler)
-	return inprocess.Of(h)
+	return statefun.InProcess(h)
 }
 
 // Plain values are written into buffers that are used again, and read from the SDK's own bytes.

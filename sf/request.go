@@ -11,7 +11,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
@@ -72,7 +71,7 @@ func (r Response[T]) Decode(into any) error {
 	if v := reflect.ValueOf(into); v.Kind() != reflect.Pointer || v.IsNil() {
 		return fmt.Errorf("read the body of a response into %T: give Decode a pointer", into)
 	}
-	if err := sdkhooks.ReadWholeJSON(r.Body, into); err != nil {
+	if err := readWholeJSON(r.Body, into); err != nil {
 		return fmt.Errorf("read the body of a response with status %d: %w", r.Status, err)
 	}
 	return nil

@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"sync/atomic"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/jsontype"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
@@ -51,7 +51,7 @@ func (k *strayKeys) report(ctx *Context) {
 // watchStateKeys returns a codec that also looks for stray keys.
 func (f *function) watchStateKeys(s declaredState, t reflect.Type) codec {
 	c, keys := s.codec, &strayKeys{of: "the state " + s.name, t: t}
-	if !holds(t, func(part reflect.Type) bool { return part.Kind() == reflect.Struct && !sdkhooks.HasOwnEncoding(part) }) {
+	if !holds(t, func(part reflect.Type) bool { return part.Kind() == reflect.Struct && !jsontype.HasOwnEncoding(part) }) {
 		return c
 	}
 	f.strayKeys = append(f.strayKeys, keys)
@@ -80,7 +80,7 @@ func (f *function) watchTimerKeys(t reflect.Type) {
 // checkTimerKeys leaves alone a message that fills all fields, because messages may spell their keys in
 // several ways. One from outside is invalid if it does not.
 func (f *function) checkTimerKeys(m statefun.Message) {
-	if k := f.timerKeys[m.Type()]; k != nil && k.isDue() && sdkhooks.ReadWholeJSON(m.Bytes(), reflect.New(k.t).Interface()) != nil {
+	if k := f.timerKeys[m.Type()]; k != nil && k.isDue() && readWholeJSON(m.Bytes(), reflect.New(k.t).Interface()) != nil {
 		k.check(m.Bytes())
 	}
 }

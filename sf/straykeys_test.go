@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
 	"github.com/statefun-kafka/statefun-kafka/sf"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/statefun/statefuntest"
@@ -43,7 +42,7 @@ func TestARenamedJSONTagGetsOneWarning(t *testing.T) {
 			return nil
 		}})...)
 		var log strings.Builder
-		sdkhooks.Watch(h, sdkhooks.Watcher{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		statefuntest.Watch(h, statefuntest.Watcher{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		statefuntest.SetState(h, to, statefun.ValueOf("open", statefun.Text("t/json")), c.open)
 		statefuntest.SetState(h, to, statefun.ValueOf("last", statefun.Text("t/json")), c.last)
 		for range 3 {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/jsontype"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
@@ -120,7 +120,7 @@ func isLeftOut(field reflect.StructField) bool {
 }
 
 func hasLeftOut(t reflect.Type) bool {
-	return t.Kind() == reflect.Struct && !sdkhooks.HasOwnEncoding(t) && !isProto(reflect.PointerTo(t)) &&
+	return t.Kind() == reflect.Struct && !jsontype.HasOwnEncoding(t) && !isProto(reflect.PointerTo(t)) &&
 		slices.ContainsFunc(slices.Collect(t.Fields()), isLeftOut)
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
@@ -129,7 +128,7 @@ func outsideType[M any](namespace string) statefun.Type[M] {
 	if builtIn[reflect.TypeFor[M]()] != nil {
 		return t
 	}
-	return sdkhooks.NeedFields(t).(statefun.Type[M])
+	return statefun.NeedFields(t)
 }
 
 // writeType returns the type that writes messages. It refuses a value that would arrive changed.

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/jsontype"
 	"github.com/statefun-kafka/statefun-kafka/sf/internal/plan"
 	"github.com/statefun-kafka/statefun-kafka/sf/internal/runs"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
@@ -24,29 +24,6 @@ import (
 // Inputs and senders look for handlers. So a workflow has one for each message that it takes, although
 // its engine gets the messages, and never calls these handlers.
 type host struct{ f *function }
-
-func init() {
-	plan.WorkflowPart = workflowPart
-	plan.Refused = func(problem string) any { return inputFunc(func(f *function) { f.refuse("%s", problem) }) }
-}
-
-func workflowPart(name, place string, prototype, inputs any, declare func(plan.Host) plan.Declaration) any {
-	return partFunc(func(b *builder) {
-		own := reflect.New(reflect.TypeOf(prototype).Elem()).Elem()
-		own.Set(reflect.ValueOf(prototype).Elem())
-		f := &function{builder: b, prototype: own, routes: map[statefun.TypeName]route{}}
-		f.Name, f.Type, f.Place, f.Workflow = b.qualified(name), own.Type(), place, &runs.Workflow{}
-		for _, in := range inputs.([]Input) {
-			if _, is := in.(stateless); is {
-				f.refuse("a workflow takes neither sf.Windows nor sf.Batch: let a function take the records, and start the runs")
-			} else {
-				f.inputs = append(f.inputs, in)
-			}
-		}
-		b.workflows[f] = declare(host{f})
-		b.add(name, f)
-	})
-}
 
 // stateless are the inputs that decide how a function is called.
 type stateless interface{ isStateless() }
@@ -100,18 +77,18 @@ func (h host) Message(t reflect.Type) *runs.Type {
 	if !message.IsJSON || builtIn[t] != nil {
 		return message
 	}
-	refusesNull := t.Kind() == reflect.Struct && !sdkhooks.HasOwnEncoding(t)
+	refusesNull := t.Kind() == reflect.Struct && !jsontype.HasOwnEncoding(t)
 	message.Decode = func(src []byte, into reflect.Value) error {
 		if refusesNull && string(bytes.TrimSpace(src)) == "null" { // JSON would make an empty struct of it.
 			return fmt.Errorf("the value is null, which is no %s: to take null, use a pointer", t)
 		}
-		return sdkhooks.ReadJSON(src, into.Addr().Interface())
+		return readJSON(src, into.Addr().Interface())
 	}
 	message.Admit = func(ctx *statefun.Context, m statefun.Message) error {
 		if caller, _ := ctx.Caller(); strings.HasPrefix(string(caller.Type), namespace+"/") {
 			return nil
 		}
-		return sdkhooks.ReadWholeJSON(m.Bytes(), reflect.New(t).Interface())
+		return readWholeJSON(m.Bytes(), reflect.New(t).Interface())
 	}
 	return message
 }

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/inprocess"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
@@ -50,7 +49,7 @@ func TestNoWayToTheBytesOfAMessageLeadsToThoseOfTheWorker(t *testing.T) {
 
 func TestAMessageThatIsKeptInProcessStaysValidAndHasOneCopy(t *testing.T) {
 	var kept []statefun.Message
-	call := inprocess.Of(handler(t, func(_ *statefun.Context, m statefun.Message) error {
+	call := statefun.InProcess(handler(t, func(_ *statefun.Context, m statefun.Message) error {
 		kept = append(kept, m)
 		return nil
 	}))
@@ -77,7 +76,7 @@ func TestAMessageThatIsKeptInProcessStaysValidAndHasOneCopy(t *testing.T) {
 func TestAMessageInProcessAllocatesOnlyItsDecodedValue(t *testing.T) {
 	const messages, ofTheCall = 50, 5
 	raw := statefun.Bytes("test/raw")
-	call := inprocess.Of(handler(t, func(ctx *statefun.Context, m statefun.Message) error {
+	call := statefun.InProcess(handler(t, func(ctx *statefun.Context, m statefun.Message) error {
 		value, err := raw.From(m)
 		ctx.Egress("test/kafka", statefun.KafkaRecord{Topic: "t", Key: ctx.Self().ID, Value: value})
 		return err

@@ -16,7 +16,7 @@ import (
 func TestEveryTypeHasAnExample(t *testing.T) {
 	for path, without := range map[string]string{
 		".":            "Simple State EgressRecord Tx", // names for what other types are
-		"statefuntest": "TB",
+		"statefuntest": "TB Watcher WireMessage",       // the last two are for package sftest
 	} {
 		p := documentation(t, path)
 		for _, typ := range p.Types {

@@ -16,7 +16,6 @@ import (
 	"unsafe"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/inprocess"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/seed"
 )
@@ -141,7 +140,7 @@ func asParsed(a *protocol.Answer) protocol.Answer {
 func callBothWays(t *testing.T, h *statefun.Handler, request *protocol.Request, got *protocol.Answer) (want protocol.Answer, err error) {
 	t.Helper()
 	before := toFunction(request)
-	gotErr := inprocess.Of(h)(t.Context(), request, got)
+	gotErr := statefun.InProcess(h)(t.Context(), request, got)
 	if !bytes.Equal(toFunction(request), before) {
 		t.Fatalf("the call has changed its request %x", before)
 	}
@@ -219,7 +218,7 @@ func (viewCodec) Decode(src []byte) ([]byte, error)        { return src, nil }
 func TestAFunctionInProcessOwnsTheBytesOfItsMessageAndState(t *testing.T) {
 	state := statefun.ValueOf("s", statefun.NewType[[]byte]("test/raw", viewCodec{}))
 	var kept [][]byte
-	call := inprocess.Of(handler(t, func(ctx *statefun.Context, m statefun.Message) error {
+	call := statefun.InProcess(handler(t, func(ctx *statefun.Context, m statefun.Message) error {
 		value, err := state.Get(ctx)
 		m.Bytes()[0], value[0] = 'M', 'S'
 		kept = append(kept, m.Bytes(), value)
@@ -243,7 +242,7 @@ func TestAContextThatIsKeptInProcessNeverSeesAnotherCall(t *testing.T) {
 	for name, end := range map[string]func(){"return": func() {}, "Goexit": runtime.Goexit} {
 		visits := statefun.Value[int64]("visits")
 		var kept *statefun.Context
-		call := inprocess.Of(handler(t, func(ctx *statefun.Context, _ statefun.Message) error {
+		call := statefun.InProcess(handler(t, func(ctx *statefun.Context, _ statefun.Message) error {
 			if kept == nil {
 				kept = ctx
 				end()
@@ -266,7 +265,7 @@ func TestAContextThatIsKeptInProcessNeverSeesAnotherCall(t *testing.T) {
 }
 
 func TestASmallMessageInProcessDoesNotKeepTheRestOfItsAnswer(t *testing.T) {
-	call := inprocess.Of(handler(t, func(ctx *statefun.Context, _ statefun.Message) error {
+	call := statefun.InProcess(handler(t, func(ctx *statefun.Context, _ statefun.Message) error {
 		for range 500 {
 			ctx.Send(ctx.Self(), statefun.String.Of(strings.Repeat("x", 900)))
 		}
@@ -303,7 +302,7 @@ func BenchmarkCounter(b *testing.B) {
 		return err
 	}, visits)
 	request := requestWith(value, protocol.StateValue{Name: "visits"})
-	for name, call := range map[string]inprocess.Function{"plain": inprocess.Of(h), "encoded": func(ctx context.Context, r *protocol.Request, a *protocol.Answer) error {
+	for name, call := range map[string]protocol.Function{"plain": statefun.InProcess(h), "encoded": func(ctx context.Context, r *protocol.Request, a *protocol.Answer) error {
 		encoded, err := h.Invoke(ctx, toFunction(r))
 		return errors.Join(err, protocol.ParseAnswerInto(a, protocol.Generation3, encoded))
 	}} {

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/inprocess"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
@@ -194,7 +193,7 @@ func (n *numbered) ReadMap(read mapstate.Read) (mapstate.View, bool) {
 func (n *numbered) call(ctx context.Context, h *statefun.Handler, messages int) error {
 	r := notesRequest(mapstate.View{}, slices.Repeat([]string{"a"}, messages)...)
 	r.Maps = n
-	return inprocess.Of(h)(ctx, r, new(protocol.Answer))
+	return statefun.InProcess(h)(ctx, r, new(protocol.Answer))
 }
 
 func popNote(ctx *statefun.Context, _ statefun.Message) error {

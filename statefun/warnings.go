@@ -17,12 +17,13 @@ import (
 // This file warns of mistakes with which a program runs, but gives wrong results. They are no
 // errors, because a program that has such a mistake may never reach it.
 
-func init() {
-	declared.WarnTo = func(handler any, warn func(string)) {
-		h := handler.(*Handler)
-		h.warnings.to = warn
-		h.warnOfDeclarations()
-	}
+// WarnTo makes a handler give its warnings to a function, and not to its log. It gives those of the
+// start at once.
+//
+// It is for package statefuntest; may change.
+func WarnTo(h *Handler, warn func(text string)) {
+	h.warnings.to = warn
+	h.warnOfDeclarations()
 }
 
 // warnings are what a Handler logs once.

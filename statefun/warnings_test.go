@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/inprocess"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/statefun/internal/declared"
 	"github.com/statefun-kafka/statefun-kafka/statefun/statefuntest"
@@ -49,7 +48,7 @@ func TestEachWayToRunAFunctionNamesALostFieldOnce(t *testing.T) {
 	}
 	const want = "function example/f: JSON loses the field cents of statefun_test.lowerCase"
 	for name, start := range map[string]func(*statefun.Handler){
-		"embedded": func(h *statefun.Handler) { inprocess.Of(h) },
+		"embedded": func(h *statefun.Handler) { statefun.InProcess(h) },
 		"own server": func(h *statefun.Handler) {
 			h.Invoke(t.Context(), oneMessage(t))
 			h.Invoke(t.Context(), oneMessage(t))

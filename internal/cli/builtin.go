@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/modulehooks"
 	"github.com/statefun-kafka/statefun-kafka/internal/steps"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -29,11 +28,12 @@ func (m *ModuleFlags) ReadQuietly(p *Program) (*module.Module, error) {
 	if p.BuiltIn == nil {
 		return module.Load(m.Paths, m.Options(p))
 	}
-	loaded, err := modulehooks.LoadGenerated(p.BuiltIn.Module(), m.Paths, m.Options(p))
+	options := m.Options(p)
+	options.Generated = p.BuiltIn.Module()
+	mod, err := module.Load(m.Paths, options)
 	if err != nil {
 		return nil, err
 	}
-	mod := loaded.(*module.Module)
 	if p.BuiltIn.Adapt != nil {
 		if err := p.BuiltIn.Adapt(mod); err != nil {
 			return nil, err

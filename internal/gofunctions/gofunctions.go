@@ -6,7 +6,6 @@ import (
 	"errors"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/inprocess"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
@@ -14,7 +13,7 @@ import (
 // Invoker returns the function by which a worker calls a handler. It logs the SDK's warnings, also
 // those about the types of ingresses and sinks.
 func Invoker(h *statefun.Handler, traced bool) invoker.Function {
-	call := inprocess.Of(h)
+	call := statefun.InProcess(h)
 	return func(ctx context.Context, request *protocol.Request, answer *protocol.Answer) error {
 		if traced {
 			ctx = withTrace(ctx)

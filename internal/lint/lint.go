@@ -41,6 +41,7 @@ var rules = []rule{
 	{"arrows", arrows},
 	{"outside", outside},
 	{"clients", clients},
+	{"own-variables", ownVariables},
 	{"pure-task", pureTask},
 	{"goroutines", goroutines},
 	{"narrow-interfaces", narrowInterfaces},

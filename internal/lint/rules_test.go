@@ -49,6 +49,20 @@ var breaches = []breach{
 		"// Package kafka is.\npackage kafka\nimport \"github.com/twmb/franz-go/pkg/kgo\"\nfunc f() { kgo.NewClient() }\n", "", ""},
 	{"an alias does not hide a client", "internal/admin/a.go",
 		"// Package admin is.\npackage admin\nimport web \"net/http\"\nvar c = web.DefaultClient\n", "clients", "DefaultClient is for invoker"},
+	{"init may not set another package's variable", "router/a.go",
+		withProtocol("func init() { protocol.Hook = func() {} }"), "own-variables", "router/a.go:4: router assigns to protocol.Hook"},
+	{"nor may an initializer", "router/a.go",
+		withProtocol("var _ = func() (n int) { n, protocol.Hook = 1, nil; return }()"), "own-variables", "protocol.Hook"},
+	{"nor a function that init calls, to a part of the variable", "router/a.go",
+		withProtocol("func init() { set() }\nfunc set() { (*protocol.Hooks).ByName[\"a\"] = nil }"), "own-variables", "protocol.Hooks"},
+	{"an alias does not hide a library's variable", "router/a.go",
+		"// Package router is.\npackage router\nimport clock \"time\"\nfunc init() { clock.Local = clock.UTC }\n", "own-variables", "clock.Local"},
+	{"init may read another package's variable", "router/a.go", withProtocol("var own any\nfunc init() { own = protocol.Hook }"), "", ""},
+	{"a local variable may have the name of an import", "router/a.go",
+		withProtocol("func init() { protocol := protocol.New(); protocol.Hook = nil }"), "", ""},
+	{"a test may set another package's variable", "router/a_test.go", withProtocol("func init() { protocol.Hook = nil }"), "", ""},
+	{"the SDKs' JSON brings nothing along", "internal/sdkjson/lenient/a.go",
+		"// Package lenient is.\npackage lenient\nimport _ \"" + modulePath + "/internal/backoff\"\n", "arrows", "internal/sdkjson may import internal/protocol"},
 	{"task reads no clock", "internal/task/a.go",
 		"// Package task is.\npackage task\nimport \"time\"\nvar t = time.Now()\n", "pure-task", "time.Now"},
 	{"task may use durations", "internal/task/a.go",
@@ -129,6 +143,11 @@ func withMethods(pkg, receiver string, n int) string {
 		code += fmt.Sprintf("func (%s) m%d() {}\n", receiver, i)
 	}
 	return code
+}
+
+// withProtocol is a file of package router that imports package protocol.
+func withProtocol(code string) string {
+	return "// Package router is.\npackage router\nimport \"" + modulePath + "/internal/protocol\"\n" + code + "\n"
 }
 
 // timed is a file with one test.

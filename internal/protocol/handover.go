@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -8,6 +9,17 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/slab"
 )
+
+// A Function runs one call of the Go SDK in the worker's process, and fills the empty answer with
+// what ParseAnswer would read if the call had been remote.
+//
+// It changes nothing of the request. It may keep the bytes of the request's Invocations, so the
+// caller must never overwrite them. The lists of the answer stay the caller's. The bytes and strings
+// that they point to may be kept: see Handover.
+//
+// Its errors are those of the Handler's Invoke, and those of ParseAnswer, which have ErrAnswer in
+// their chain. After an error the answer is empty.
+type Function = func(ctx context.Context, r *Request, a *Answer) error
 
 // A Handover brings the answers of the Go SDK to a worker in the same process. The SDK writes what a
 // function sends into Room, and the worker reads it there. The zero value is ready, for one

@@ -22,10 +22,6 @@ const (
 	defaultLosses = 5
 )
 
-// Of returns the Server of a *statefun.Handler, or nil if the Handler has no steps. Package statefun
-// replaces it when the program starts.
-var Of = func(any) *Server { return nil }
-
 // A Request asks for one attempt.
 type Request struct {
 	Step      string          `json:"step"` // stands first: see RequestPrefix

@@ -6,11 +6,11 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/cron"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/sf"
 	"github.com/statefun-kafka/statefun-kafka/sf/internal/plan"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
+	"github.com/statefun-kafka/statefun-kafka/statefun/statefuntest"
 )
 
 // A schedule is an sf.Cron.
@@ -81,7 +81,7 @@ func (k *Kit) tick(s *schedule, planned time.Time) {
 	k.t.Helper()
 	tick := statefun.TickType.Of(sf.Tick{Schedule: s.ID.String(), Time: planned, Missed: s.missed})
 	s.missed = 0
-	k.deliver(sdkhooks.Message{Target: protocol.Address{Type: s.Function, ID: s.To}, Argument: k.identified(tick, planned)})
+	k.deliver(statefuntest.WireMessage{Target: protocol.Address{Type: s.Function, ID: s.To}, Argument: k.identified(tick, planned)})
 }
 
 // Outage plays a stop of all workers. While meanwhile runs, records wait in their topics, and

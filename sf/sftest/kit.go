@@ -32,7 +32,6 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/ingress"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
 	"github.com/statefun-kafka/statefun-kafka/sf"
 	"github.com/statefun-kafka/statefun-kafka/sf/internal/habits"
 	"github.com/statefun-kafka/statefun-kafka/sf/internal/plan"
@@ -117,7 +116,7 @@ func New(t TB, app *sf.App, options ...Option) *Kit {
 	k.open(app)
 	t.Cleanup(k.end)
 	k.harness = statefuntest.NewWith(harnessTest{k}, k.functions(), append(s.harness, statefuntest.Deployed(k.deployment()))...)
-	sdkhooks.Watch(k.harness, sdkhooks.Watcher{Logger: k.log.logger(), Output: k.takeOutput, Invalid: k.takeInvalid})
+	statefuntest.Watch(k.harness, statefuntest.Watcher{Logger: k.log.logger(), Output: k.takeOutput, Invalid: k.takeInvalid})
 	k.startSchedules()
 	return k
 }
@@ -131,13 +130,13 @@ func (k *Kit) Deploy(app *sf.App) {
 	k.open(app)
 	k.warn(oldNames.Renamed(k.app.StoredNames())...)
 	k.must(closeOld())
-	k.must(sdkhooks.Redeploy(k.harness, k.functions(), k.deployment()))
+	k.must(statefuntest.Redeploy(k.harness, k.functions(), k.deployment()))
 	k.startSchedules()
 }
 
 func (k *Kit) open(app *sf.App) {
 	k.t.Helper()
-	declared, err := plan.Of(app)
+	declared, err := sf.PlanOf(app)
 	k.must(err)
 	k.app, declared.AfterHandler, declared.IsWatched = declared, k.noteHandler, true
 	k.warn(declared.Warnings...)
@@ -231,9 +230,9 @@ func (k *Kit) Try(steps func()) (err error) {
 }
 
 // deliver gives messages to the functions, and goes on until nothing is left to do at this time.
-func (k *Kit) deliver(messages ...sdkhooks.Message) {
+func (k *Kit) deliver(messages ...statefuntest.WireMessage) {
 	k.t.Helper()
-	k.failed(sdkhooks.Deliver(k.harness, messages...))
+	k.failed(statefuntest.Deliver(k.harness, messages...))
 	k.settle()
 }
 
@@ -254,7 +253,7 @@ func (k *Kit) settle() {
 			}
 			records := k.looped
 			k.looped = nil
-			k.failed(sdkhooks.Deliver(k.harness, k.decode(records)...))
+			k.failed(statefuntest.Deliver(k.harness, k.decode(records)...))
 		}
 		answer := k.nextAnswer()
 		if answer == nil {
@@ -263,7 +262,7 @@ func (k *Kit) settle() {
 		if attempts == mostAttempts {
 			k.fatalf("after %d attempts, the workflows still take steps without a wait", mostAttempts)
 		}
-		k.failed(sdkhooks.Deliver(k.harness, answer...))
+		k.failed(statefuntest.Deliver(k.harness, answer...))
 	}
 	for _, s := range k.harness.Messages() {
 		if call := k.callOf(s.To); call != nil {

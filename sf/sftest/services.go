@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
 	"github.com/statefun-kafka/statefun-kafka/sf"
 	"github.com/statefun-kafka/statefun-kafka/sf/internal/plan"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
@@ -120,7 +119,7 @@ func (r *Request) finish(answer sf.Answer) {
 	r.isAnswered, answer.Tag = true, r.tag
 	switch {
 	case r.wantsAnswer:
-		k.deliver(sdkhooks.Message{Target: wireAddress(r.From), Argument: k.identified(statefun.AnswerType.Of(answer), k.Now())})
+		k.deliver(statefuntest.WireMessage{Target: wireAddress(r.From), Argument: k.identified(statefun.AnswerType.Of(answer), k.Now())})
 	case answer.Status/100 != 2:
 		reason := fmt.Sprintf("%s %s of %s: %s", r.Method, r.Path, r.service, cmp.Or(answer.Error, fmt.Sprint("status ", answer.Status)))
 		k.deadLetters = append(k.deadLetters, DeadLetter{Key: r.Key, Reason: reason})
@@ -138,7 +137,7 @@ func (k *Kit) Send(function, id string, message any) {
 		k.fatalf("nil is no message")
 	}
 	sender := wireAddress(statefun.TypeName(otherProgram).At(id))
-	k.deliver(sdkhooks.Message{Caller: &sender, Target: wireAddress(k.function(function).Name.At(id)), Argument: k.identified(k.app.Encode(message), k.Now())})
+	k.deliver(statefuntest.WireMessage{Caller: &sender, Target: wireAddress(k.function(function).Name.At(id)), Argument: k.identified(k.app.Encode(message), k.Now())})
 }
 
 // A Message is one that a function has sent to another program.

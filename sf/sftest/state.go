@@ -4,7 +4,6 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
 	"github.com/statefun-kafka/statefun-kafka/sf"
 	"github.com/statefun-kafka/statefun-kafka/sf/internal/plan"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
@@ -52,7 +51,7 @@ func Visit[S any](k *Kit, id string, visit func(ctx *sf.Context, function *S) er
 		k.fatalf("Visit needs the workers, which are down: use State")
 	}
 	k.visit = func(ctx, function any) error { return visit(ctx.(*sf.Context), function.(*S)) }
-	k.deliver(sdkhooks.Message{Target: wireAddress(f.Name.At(id)), Argument: k.identified(visitType.Of(nil), k.Now())})
+	k.deliver(statefuntest.WireMessage{Target: wireAddress(f.Name.At(id)), Argument: k.identified(visitType.Of(nil), k.Now())})
 }
 
 // functions returns the application's functions, which also take the message of Visit.

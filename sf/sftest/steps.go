@@ -9,11 +9,11 @@ import (
 	"slices"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
 	wire "github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/internal/steps"
 	"github.com/statefun-kafka/statefun-kafka/sf/internal/plan"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
+	"github.com/statefun-kafka/statefun-kafka/statefun/statefuntest"
 )
 
 // This file makes the attempts of steps, as a worker and a server do together.
@@ -96,7 +96,7 @@ func (k *Kit) openSteps() error {
 	if err != nil {
 		return err
 	}
-	k.steps.server = steps.Of(handler)
+	k.steps.server = statefun.StepServerOf(handler)
 	if k.steps.mocks == nil {
 		k.steps.mocks, k.steps.held = map[string]any{}, map[string]int{}
 	}
@@ -133,13 +133,13 @@ func (k *Kit) takeAttempt(from protocol.Address, m statefun.Message) {
 }
 
 // nextAnswer ends the oldest attempt that can end now, and returns its answer, or nothing if there is none.
-func (k *Kit) nextAnswer() []sdkhooks.Message {
+func (k *Kit) nextAnswer() []statefuntest.WireMessage {
 	k.t.Helper()
 	for i, a := range k.steps.attempts {
 		if answer, hasEnded := k.attempt(a); hasEnded {
 			k.steps.attempts = slices.Delete(k.steps.attempts, i, i+1)
 			answer.Tag = fmt.Appendf(nil, "%q", a.Tag)
-			return []sdkhooks.Message{{Target: a.run, Argument: k.identified(statefun.AnswerType.Of(answer), k.Now())}}
+			return []statefuntest.WireMessage{{Target: a.run, Argument: k.identified(statefun.AnswerType.Of(answer), k.Now())}}
 		}
 	}
 	return nil

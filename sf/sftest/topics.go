@@ -16,10 +16,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
 	"github.com/statefun-kafka/statefun-kafka/sf"
 	"github.com/statefun-kafka/statefun-kafka/sf/internal/plan"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
+	"github.com/statefun-kafka/statefun-kafka/statefun/statefuntest"
 )
 
 // A Record is a record of a topic.
@@ -131,7 +131,7 @@ func encodeValue(t *plan.Topic, value any) ([]byte, error) {
 }
 
 // decode makes the messages of records, and dead letters of those that the worker cannot read.
-func (k *Kit) decode(records []record) (messages []sdkhooks.Message) {
+func (k *Kit) decode(records []record) (messages []statefuntest.WireMessage) {
 	k.t.Helper()
 	for _, r := range records {
 		fetched := &kgo.Record{Topic: r.topic, Offset: k.offsets[r.topic], Value: r.value, Timestamp: cmp.Or(r.Time, k.Now())}
@@ -144,7 +144,7 @@ func (k *Kit) decode(records []record) (messages []sdkhooks.Message) {
 		}
 		envelopes, err := k.decoders[r.topic].Decode(fetched)
 		for i := 0; i < len(envelopes) && err == nil; i++ {
-			m := sdkhooks.Message{Target: envelopes[i].Target, InBatch: protocol.IsPartitionID(envelopes[i].Target.ID)}
+			m := statefuntest.WireMessage{Target: envelopes[i].Target, InBatch: protocol.IsPartitionID(envelopes[i].Target.ID)}
 			m.Argument, err = argumentOf(k.topic(r.topic), envelopes[i].Invocation)
 			if err == nil {
 				messages = append(messages, m)
@@ -188,7 +188,7 @@ func protoFromJSON(text []byte, into proto.Message) error {
 
 // takeInvalid does with a refused message what a worker does. Others than records and requests of
 // web clients would wait for new code, so they fail the test.
-func (k *Kit) takeInvalid(m sdkhooks.Message, reason error) bool {
+func (k *Kit) takeInvalid(m statefuntest.WireMessage, reason error) bool {
 	if m.Caller != nil {
 		return k.callOf(addressOf(*m.Caller)).refuse(reason)
 	}

@@ -13,11 +13,11 @@ import (
 	"strings"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/webnames"
 	"github.com/statefun-kafka/statefun-kafka/sf"
 	"github.com/statefun-kafka/statefun-kafka/sf/internal/plan"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
+	"github.com/statefun-kafka/statefun-kafka/statefun/statefuntest"
 )
 
 // A Call is the request of a web client, with what the client has got so far.
@@ -72,7 +72,7 @@ func (k *Kit) Post(function, id string, message any, headers ...sf.Header) *Call
 	}
 	client := protocol.Address{Type: protocol.TypeName{Namespace: protocol.HTTPNamespace, Name: strconv.Itoa(len(k.calls))}, ID: id}
 	k.calls = append(k.calls, c)
-	k.deliver(sdkhooks.Message{Caller: &client, Target: wireAddress(f.Name.At(id)), Argument: argument})
+	k.deliver(statefuntest.WireMessage{Caller: &client, Target: wireAddress(f.Name.At(id)), Argument: argument})
 	return c
 }
 

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
 	wire "github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/sf"
 	"github.com/statefun-kafka/statefun-kafka/sf/internal/plan"
@@ -65,7 +64,7 @@ func (k *Kit) ask(from protocol.Address, run sf.Address, question statefun.TypeN
 	if k.isDown {
 		k.fatalf("the run %s cannot be asked while the workers are down", run)
 	}
-	k.deliver(sdkhooks.Message{Caller: &from, Target: wireAddress(run), Argument: k.identified(statefun.Encoded(question, value), k.Now())})
+	k.deliver(statefuntest.WireMessage{Caller: &from, Target: wireAddress(run), Argument: k.identified(statefun.Encoded(question, value), k.Now())})
 	i := slices.IndexFunc(k.sent, func(s statefuntest.Sent) bool { return s.To == addressOf(from) })
 	if i < 0 {
 		k.fatalf("the run %s has not answered", run)
@@ -126,7 +125,7 @@ func (k *Kit) Cancel(name, id string) {
 
 func (k *Kit) command(run sf.Address, t statefun.TypeName, value []byte) {
 	k.t.Helper()
-	k.deliver(sdkhooks.Message{Target: wireAddress(run), Argument: k.identified(statefun.Encoded(t, value), k.Now())})
+	k.deliver(statefuntest.WireMessage{Target: wireAddress(run), Argument: k.identified(statefun.Encoded(t, value), k.Now())})
 }
 
 // RetryOptions are the flags of the command workflows retry.
@@ -183,5 +182,5 @@ func Reply[M any](k *Kit, to Message[M], reply any) {
 	default:
 		value = k.app.Encode(reply)
 	}
-	k.deliver(sdkhooks.Message{Caller: new(wireAddress(to.To)), Target: wireAddress(to.From), Argument: k.identified(value, k.Now())})
+	k.deliver(statefuntest.WireMessage{Caller: new(wireAddress(to.To)), Target: wireAddress(to.From), Argument: k.identified(value, k.Now())})
 }

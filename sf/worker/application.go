@@ -15,6 +15,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/sf/internal/plan"
 	"github.com/statefun-kafka/statefun-kafka/sf/internal/serving"
+	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
 // An application gives the commands of statefun-kafka its module and its functions.
@@ -62,7 +63,7 @@ func (a *application) open(ctx context.Context) (functions func(traced bool) inv
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	server = steps.Of(h)
+	server = statefun.StepServerOf(h)
 	closeAll = func() error {
 		server.Close() // first, because an attempt that has outlasted the drain still uses the dependencies
 		return closeDependencies()

@@ -54,7 +54,7 @@ func serveForDev(app *sf.App, reportFile string) int {
 	// Ctrl-C reaches this process too, but the worker needs the functions until it has drained.
 	signal.Notify(make(chan os.Signal, 1), os.Interrupt, syscall.SIGTERM)
 	var settings devSettings
-	declared, err := plan.Of(app)
+	declared, err := sf.PlanOf(app)
 	if err = errors.Join(err, os.Unsetenv(reportVariable), json.NewDecoder(os.Stdin).Decode(&settings)); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return cli.ExitUsage

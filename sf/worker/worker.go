@@ -29,7 +29,6 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/cli/commands"
 	"github.com/statefun-kafka/statefun-kafka/internal/headroom"
 	"github.com/statefun-kafka/statefun-kafka/sf"
-	"github.com/statefun-kafka/statefun-kafka/sf/internal/plan"
 	"github.com/statefun-kafka/statefun-kafka/sf/internal/serving"
 )
 
@@ -55,7 +54,7 @@ func Run(ctx context.Context, app *sf.App, args ...string) int { return execute(
 
 // execute runs a command line. Without sources, dev does not rebuild.
 func execute(ctx context.Context, app *sf.App, args []string, from *sources) (code int) {
-	declared, err := plan.Of(app)
+	declared, err := sf.PlanOf(app)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return cli.ExitUsage

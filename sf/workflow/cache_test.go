@@ -10,10 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
 	wire "github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/sf"
-	"github.com/statefun-kafka/statefun-kafka/sf/internal/plan"
 	"github.com/statefun-kafka/statefun-kafka/sf/workflow"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/statefun/statefuntest"
@@ -62,7 +60,7 @@ func serveChain(t *testing.T, processes int, begun *int, log *bytes.Buffer) *sta
 		return all[calls%processes].Invoke(ctx, m)
 	}
 	h := statefuntest.New(t, front)
-	sdkhooks.Watch(h, sdkhooks.Watcher{Logger: slog.New(slog.NewTextHandler(log, nil))})
+	statefuntest.Watch(h, statefuntest.Watcher{Logger: slog.New(slog.NewTextHandler(log, nil))})
 	return h
 }
 
@@ -113,7 +111,7 @@ func TestAStoredRunCanBeReplayedWithoutACall(t *testing.T) {
 	head, _ := statefuntest.State(h, chain.At("a"), statefun.ValueOf(wire.JournalState, statefun.Bytes(wire.JournalType)))
 	log, _ := statefuntest.State(h, chain.At("a"), statefun.ValueOf(wire.JournalState+"_1", statefun.Bytes(wire.PageType)))
 	replay := func(app *sf.App) error {
-		p, _ := plan.Of(app)
+		p, _ := sf.PlanOf(app)
 		_, err := p.Functions[0].Workflow.ReplayJournal("a", head, log)
 		return err
 	}

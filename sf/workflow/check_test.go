@@ -14,7 +14,6 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/sf"
 	"github.com/statefun-kafka/statefun-kafka/sf/internal/check"
-	"github.com/statefun-kafka/statefun-kafka/sf/internal/plan"
 	"github.com/statefun-kafka/statefun-kafka/sf/workflow"
 )
 
@@ -71,7 +70,7 @@ func exportOf(t *testing.T, app *sf.App, address string, messages ...storyLine) 
 func expectCheck(t *testing.T, app *sf.App, export string, want ...string) {
 	t.Helper()
 	var said string
-	declared, err := plan.Of(app)
+	declared, err := sf.PlanOf(app)
 	if err == nil {
 		var report *check.Report
 		if report, err = check.Export(t.Context(), declared, strings.NewReader(export), io.Discard); err == nil {
@@ -135,7 +134,7 @@ func TestCheckClaimsNothingOfWhatItHasNotRead(t *testing.T) {
 
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	declared, _ := plan.Of(app)
+	declared, _ := sf.PlanOf(app)
 	if report, err := check.Export(ctx, declared, strings.NewReader(exportHead+run), io.Discard); err == nil {
 		t.Errorf("an interrupted check says %+v", report)
 	}

@@ -142,7 +142,7 @@ func (c Client[In, Out]) SignalWith(ctx context.Context, id string, signal any, 
 		return err
 	}
 	// The workflow goes by the type alone, so it would take a start or a Cancel in the place of a signal.
-	if start, _ := webclient.NameOf(c.namespace(), reflect.TypeFor[In]()); e.Type == start || strings.HasPrefix(string(e.Type), "statefun.workflow/") {
+	if start, _ := sf.BodyTypeName(c.namespace(), reflect.TypeFor[In]()); e.Type == start || strings.HasPrefix(string(e.Type), "statefun.workflow/") {
 		return e.Refuse(errors.New("this is no signal: use the method Start, Cancel or Status"))
 	}
 	_, err := ask(ctx, e)
@@ -207,10 +207,10 @@ func (c Client[In, Out]) encode(e *webclient.Exchange, message reflect.Value) er
 	if c.namespace() == "" {
 		return nil // Do refuses the name.
 	}
-	name, err := webclient.NameOf(c.namespace(), message.Type())
+	name, err := sf.BodyTypeName(c.namespace(), message.Type())
 	if err == nil {
 		e.Type = name
-		e.Body, err = webclient.Encode(c.namespace(), message)
+		e.Body, err = sf.EncodeBody(c.namespace(), message)
 	}
 	if err != nil {
 		return e.Refuse(err)
@@ -233,7 +233,7 @@ func (c Client[In, Out]) start(ctx context.Context, id, purpose string, start In
 
 func (c Client[In, Out]) resultType() (statefun.TypeName, error) {
 	if t := reflect.TypeFor[Out](); c.namespace() != "" && t.Kind() != reflect.Map && (t.Kind() != reflect.Slice || t == reflect.TypeFor[[]byte]()) {
-		return webclient.NameOf(c.namespace(), t)
+		return sf.BodyTypeName(c.namespace(), t)
 	}
 	return wire.ReturnedType, nil
 }
@@ -249,7 +249,7 @@ func (c Client[In, Out]) resultIn(got *webclient.Response) (result Out, err erro
 	case has == wire.ReturnedType:
 		err = json.Unmarshal(got.Body, &result)
 	case has != wire.DoneType:
-		err = webclient.Decode(c.namespace(), got.Body, valueOf(&result))
+		err = sf.DecodeBody(c.namespace(), got.Body, valueOf(&result))
 	}
 	if err != nil {
 		var none Out

@@ -28,7 +28,7 @@ func Func[S any](name string, prototype S, inputs ...sf.Input) sf.Part {
 		}
 	}
 	declare := func(h plan.Host) plan.Declaration { return newDeclaration(h, settings) }
-	return plan.WorkflowPart(name, callersPlace(2), &prototype, ofSF, declare).(sf.Part)
+	return sf.WorkflowPart(name, callersPlace(2), prototype, ofSF, declare)
 }
 
 func callersPlace(skip int) string {
@@ -44,7 +44,7 @@ type setting struct {
 }
 
 func newSetting(name string, apply func(d *declaration, place string)) sf.Input {
-	return setting{plan.Refused("workflow." + name + " is only for workflow.Func").(sf.Input), name, callersPlace(3), apply}
+	return setting{sf.RefusedInput("workflow." + name + " is only for workflow.Func"), name, callersPlace(3), apply}
 }
 
 // Web lets web clients send all that the workflow takes: its start, its signals and [Cancel]. They can also

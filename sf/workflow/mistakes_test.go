@@ -87,7 +87,7 @@ func TestAChildMustReturnWhatItsParentWaitsFor(t *testing.T) {
 
 // The expected values are those that Python generates for the same application.
 func TestTheModuleHasTheStepsAndTheTypesOfPython(t *testing.T) {
-	p, err := plan.Of((&lab{}).app(saga, workflow.ReadStatus()))
+	p, err := sf.PlanOf((&lab{}).app(saga, workflow.ReadStatus()))
 	equal(t, err, nil)
 	module := string(p.Module(plan.DefaultAddresses))
 	for _, want := range []string{

@@ -1,33 +1,59 @@
 package statefuntest
 
 import (
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
+	"log/slog"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
 // This file has what package sftest needs of this package, and no other program should depend on.
 
-func init() {
-	sdkhooks.Watch = func(harness any, w sdkhooks.Watcher) {
-		h := harness.(*Harness)
-		h.watcher, h.handler.Logger = &w, w.Logger
-	}
-	sdkhooks.Deliver, sdkhooks.Redeploy = deliverAll, redeploy
+// A WireMessage comes to a harness from outside.
+//
+// It is for package sftest; may change.
+type WireMessage struct {
+	Caller   *protocol.Address
+	Target   protocol.Address
+	Argument []byte
+	InBatch  bool // It is a record for a function of batches.
 }
 
-func redeploy(harness, functions, deployment any) error {
-	h := harness.(*Harness)
-	handler, err := statefun.NewHandler(functions.([]statefun.Function)...)
+// A Watcher plays the world around a harness.
+//
+// It is for package sftest; may change.
+type Watcher struct {
+	// Logger takes what the SDK logs.
+	Logger *slog.Logger
+	// Output takes what functions send to an egress. The harness keeps it too.
+	Output func(from protocol.Address, output protocol.EgressMessage)
+	// Invalid reports whether it takes a message that a function has refused. If not, the delivery fails.
+	Invalid func(m WireMessage, reason error) bool
+}
+
+// Watch makes a harness report to a Watcher.
+//
+// It is for package sftest; may change.
+func Watch(h *Harness, w Watcher) { h.watcher, h.handler.Logger = &w, w.Logger }
+
+// Redeploy gives a harness other functions. States and waiting messages stay.
+//
+// It is for package sftest; may change.
+func Redeploy(h *Harness, functions []statefun.Function, deployment Deployment) error {
+	handler, err := statefun.NewHandler(functions...)
 	if err != nil {
 		return err
 	}
 	handler.Clock, handler.Logger = h.Now, h.handler.Logger
-	h.handler, h.served, h.deployment = handler, servedBy(functions.([]statefun.Function)), deployment.(Deployment)
+	h.handler, h.served, h.deployment = handler, servedBy(functions), deployment
 	return nil
 }
 
-func deliverAll(harness any, messages ...sdkhooks.Message) error {
-	h := harness.(*Harness)
+// Deliver queues messages at once, and then delivers all that comes of them. It returns the first
+// error of a function.
+//
+// It is for package sftest; may change.
+func Deliver(h *Harness, messages ...WireMessage) error {
 	for _, m := range messages {
 		if err := h.accept(nil, fromWire(m.Target), messageOf(m.Argument).TypedValue()); err != nil {
 			return err
@@ -42,6 +68,6 @@ func deliverAll(harness any, messages ...sdkhooks.Message) error {
 }
 
 // isTakenBy reports whether a watcher takes an invalid message.
-func (in *message) isTakenBy(w *sdkhooks.Watcher, reason error) bool {
-	return w != nil && w.Invalid(sdkhooks.Message{Caller: in.caller, Target: in.target, Argument: in.argument, InBatch: in.produced}, reason)
+func (in *message) isTakenBy(w *Watcher, reason error) bool {
+	return w != nil && w.Invalid(WireMessage{Caller: in.caller, Target: in.target, Argument: in.argument, InBatch: in.produced}, reason)
 }

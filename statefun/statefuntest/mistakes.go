@@ -12,7 +12,7 @@ import (
 // showMistakesOf gives the warnings of a handler to the test.
 func (h *Harness) showMistakesOf(handler *statefun.Handler) {
 	h.repeatOnFailure(declared.Taken())
-	declared.WarnTo(handler, h.showMistake)
+	statefun.WarnTo(handler, h.showMistake)
 }
 
 // showMistake shows a warning of the SDK. Without the log of a test, it uses standard error.

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/cli"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -27,6 +28,6 @@ func declaresTime(m *module.Module) bool {
 		return false
 	}
 	return len(m.Timers) > 0 || slices.ContainsFunc(m.Endpoints, func(e module.Endpoint) bool {
-		return slices.ContainsFunc(e.States, func(s module.StateSpec) bool { return s.ExpireAfter > 0 })
+		return slices.ContainsFunc(e.States, func(s protocol.StateSpec) bool { return s.ExpireAfter > 0 })
 	})
 }

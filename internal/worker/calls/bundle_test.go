@@ -13,7 +13,6 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/egress"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/inprocess"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
@@ -133,7 +132,7 @@ func TestEachAttemptInProcessSeesThePresentTime(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b := newBench(t, m, invoker.NewInProcess(&m.Endpoints[0], inprocess.Of(h), invoker.Shared{}))
+		b := newBench(t, m, invoker.NewInProcess(&m.Endpoints[0], statefun.InProcess(h), invoker.Shared{}))
 		call := b.begin("a")
 		time.Sleep(time.Second)
 		b.call(call)

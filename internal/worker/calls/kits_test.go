@@ -17,7 +17,6 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/recordsize"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/inprocess"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/httpout"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -104,7 +103,7 @@ func (k *kitCase) byWorker(t *testing.T, f statefun.Function) error {
 		t.Fatal(err)
 	}
 	m := k.module()
-	b := newBench(t, m, invoker.NewInProcess(&m.Endpoints[0], inprocess.Of(handler), invoker.Shared{}))
+	b := newBench(t, m, invoker.NewInProcess(&m.Endpoints[0], statefun.InProcess(handler), invoker.Shared{}))
 	b.Catalog.Learn(cmp.Or(k.Topic, "out"), egress.Facts{ID: [16]byte{1}, Partitions: 1}, time.Now())
 	b.task.Registry.Declare(functionAt("").Type, []protocol.StateSpec{{Name: "s", Type: "test/v"}})
 	patterns := []string{"test/f"}

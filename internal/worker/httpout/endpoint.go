@@ -11,7 +11,6 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/login"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/redact"
 	"github.com/statefun-kafka/statefun-kafka/internal/steps"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -100,7 +99,7 @@ func (r *Route) do(ctx context.Context, request *Request, with sending) outcome 
 // withoutURL takes the secrets of an endpoint's URL out of a failure: gateways repeat the URL that they refuse.
 func (c *client) withoutURL(o outcome) outcome {
 	if e := c.egress.Endpoint; e != nil && o.status/100 != 2 {
-		o.why, o.body = redact.HideURLOf(e, o.why), []byte(redact.HideURLOf(e, string(o.body)))
+		o.why, o.body = e.HideURLSecrets(o.why), []byte(e.HideURLSecrets(string(o.body)))
 		o.headers.Del("Location")
 	}
 	return o

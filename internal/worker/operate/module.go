@@ -12,7 +12,6 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka"
-	"github.com/statefun-kafka/statefun-kafka/internal/redact"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/revision"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
@@ -24,7 +23,7 @@ func (c *Control) Module(context.Context) (m control.Module, err error) {
 	}
 	used, since := c.worker.Module()
 	text, err := used.YAML()
-	sum, template := sha256.Sum256(text), sha256.Sum256([]byte(redact.WithPlaceholders(used, string(text))))
+	sum, template := sha256.Sum256(text), sha256.Sum256([]byte(used.RestorePlaceholders(string(text))))
 	return control.Module{
 		Worker: c.app.Worker, Version: hex.EncodeToString(sum[:6]), Template: hex.EncodeToString(template[:6]), Since: since, Refused: c.refused.Load(),
 	}, err

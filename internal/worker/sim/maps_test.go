@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/inprocess"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/lab"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/mapops"
@@ -47,8 +46,8 @@ func newSimMaps(s *sim) *simMaps {
 
 // beside adds the functions to the others of a process. In every third process they read directly,
 // as embedded functions do. In the rest they ask for entries, as remote functions do.
-func (m *simMaps) beside(others inprocess.Function) inprocess.Function {
-	own := inprocess.Of(m.functions)
+func (m *simMaps) beside(others protocol.Function) protocol.Function {
+	own := statefun.InProcess(m.functions)
 	if (m.s.seed+uint64(m.s.starts))%3 != 0 {
 		own = wire.InProcess(func(ctx context.Context, _ protocol.TypeName, request []byte) ([]byte, error) {
 			return m.functions.Invoke(ctx, request)

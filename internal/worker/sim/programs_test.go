@@ -14,7 +14,6 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/inprocess"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/lab"
@@ -51,16 +50,16 @@ func eachGroup(t *testing.T, test func(*testing.T, programs.Group) (outcomes []s
 	}
 }
 
-func functionsOf(t *testing.T, g programs.Group) inprocess.Function {
+func functionsOf(t *testing.T, g programs.Group) protocol.Function {
 	return inProcessOf(t, programs.Functions("test/out", "", g...))
 }
 
-func inProcessOf(t *testing.T, functions []statefun.Function) inprocess.Function {
+func inProcessOf(t *testing.T, functions []statefun.Function) protocol.Function {
 	handler, err := statefun.NewHandler(functions...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return inprocess.Of(handler)
+	return statefun.InProcess(handler)
 }
 
 func moduleOfPrograms(g programs.Group) string {
@@ -81,7 +80,7 @@ func newProgramRun(t *testing.T, g programs.Group, application string) *programR
 }
 
 // startPrograms takes further keys of the application, and further documents of the module.
-func startPrograms(t *testing.T, g programs.Group, functions inprocess.Function, application, documents string) *programRun {
+func startPrograms(t *testing.T, g programs.Group, functions protocol.Function, application, documents string) *programRun {
 	r := &programRun{group: g, rng: rand.New(rand.NewPCG(g[0].Seed, 1))}
 	serve := func(ctx context.Context, request *protocol.Request, a *protocol.Answer) error {
 		time.Sleep(5 * time.Millisecond)
@@ -275,7 +274,7 @@ func TestRandomProgramsBesideASlowReplier(t *testing.T) {
 
 // withPrograms adds the functions of a world's programs to the others. They are slow, so that their
 // backlog lasts through the faults.
-func (s *sim) withPrograms(others inprocess.Function) inprocess.Function {
+func (s *sim) withPrograms(others protocol.Function) protocol.Function {
 	own := functionsOf(s.t.T, s.programs)
 	return func(ctx context.Context, r *protocol.Request, a *protocol.Answer) error {
 		if r.Target.Type.Namespace != programs.Namespace {

@@ -17,7 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/inprocess"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker"
 	"github.com/statefun-kafka/statefun-kafka/invoker"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
@@ -139,7 +138,7 @@ func (r wideRun) newLab(t *testing.T) *lab.Lab {
 				return err
 			}
 		}
-		return inprocess.Of(handler)(ctx, request, a)
+		return statefun.InProcess(handler)(ctx, request, a)
 	}
 	module := lab.Replaced("  id: app\n", "  id: app\n"+lab.ByTime) + strings.Replace(moduleOfPrograms(programs.NewGroup(0, 1)), "{functions:", "{"+r.endpoint+"functions:", 1)
 	l := lab.New(t, lab.Setting{Module: module, Topics: programs.Topics(""), Change: func(c *worker.Config) {

@@ -8,17 +8,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
-// Package workflow declares its structs by the rules of package sf, which does not export them. This file
-// has what the two need of each other.
-
-// Package sf sets these when the program starts.
-var (
-	// WorkflowPart returns an sf.Part. Prototype is a pointer to the struct, of which each plan takes a
-	// copy. Inputs is an []sf.Input.
-	WorkflowPart func(name, place string, prototype, inputs any, declare func(Host) Declaration) any
-	// Refused returns an sf.Input that is a mistake.
-	Refused func(problem string) any
-)
+// Package workflow declares its structs by the rules of package sf. This file has
+// what the two need of each other.
 
 // A Declaration is a workflow that is being checked. Each phase ends for all functions before the next one begins.
 type Declaration interface {

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
 	wire "github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
@@ -38,7 +37,7 @@ type address struct {
 
 // invoke takes one message. The states are read with the first message of a call, and written with the last one.
 func (w *Workflow) invoke(ctx *statefun.Context, m statefun.Message) (err error) {
-	shared, isLast := sdkhooks.Session(ctx)
+	shared, isLast := statefun.SessionOf(ctx)
 	a, isOpen := (*shared).(*address)
 	if !isOpen {
 		a = &address{Workflow: w, self: ctx.Self(), logger: loggerOf(ctx), states: states{specs: &w.specs, ctx: ctx}}
@@ -55,13 +54,13 @@ func (w *Workflow) invoke(ctx *statefun.Context, m statefun.Message) (err error)
 		err = a.commit()
 	}
 	if _, isBug := errors.AsType[*statefun.PanicError](err); isBug { // Whatever the code has panicked with, the message is not at fault.
-		sdkhooks.Fail(ctx, err)
+		statefun.FailCall(ctx, err)
 	}
 	return err
 }
 
 func loggerOf(ctx *statefun.Context) *slog.Logger {
-	if logger := sdkhooks.Logger(ctx); logger != nil {
+	if logger := statefun.LoggerOf(ctx); logger != nil {
 		return logger
 	}
 	return slog.New(slog.NewTextHandler(os.Stderr, nil))

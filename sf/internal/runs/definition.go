@@ -15,7 +15,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
 	wire "github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/internal/steps"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
@@ -63,7 +62,7 @@ func (w *Workflow) Function() statefun.Function {
 		s.Bind = s.bind
 		served = append(served, &s.Step)
 	}
-	states := []statefun.State{w.specs.history, sdkhooks.StepsAsState(served).(statefun.State)}
+	states := []statefun.State{w.specs.history, statefun.StepsAsState(served)}
 	for _, spec := range w.specs.alwaysRead() {
 		states = append(states, spec)
 	}

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/jsontype"
 )
 
 // This file decides whether a step gets the same value in a replay. Journals store its digests, so
@@ -78,7 +78,7 @@ func appendValue(b []byte, v reflect.Value) []byte {
 		return appendMessage(b, v.Interface().(proto.Message).ProtoReflect())
 	case kind == reflect.Pointer || kind == reflect.Interface:
 		return appendValue(b, v.Elem())
-	case t.PkgPath() != "" && sdkhooks.HasOwnEncoding(t) && v.CanInterface():
+	case t.PkgPath() != "" && jsontype.HasOwnEncoding(t) && v.CanInterface():
 		copied := reflect.New(t) // MarshalJSON may have a pointer receiver.
 		copied.Elem().Set(v)
 		text, _ := json.Marshal(copied.Interface()) // It has been encoded before.

@@ -310,7 +310,7 @@ func (w *world) attempt(p *pending) {
 	}
 	request, answer, value, err := decoded[steps.Request](p.body), statefun.Answer{Error: "ended"}, "", errPlain
 	if !w.count("withdrawn attempts", p.task.wasStopped && w.oneIn(2)) {
-		report := must(steps.Of(w.anyServer(false).Handler).Run(w.t.Context(), p.body))
+		report := must(statefun.StepServerOf(w.anyServer(false).Handler).Run(w.t.Context(), p.body))
 		report.Took = 0
 		if answer, err = (statefun.Answer{Status: http.StatusOK, Bytes: must(json.Marshal(report))}), w.outcome; err == nil {
 			value = w.bank[request.Key].receipt

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/sdkhooks"
 	"github.com/statefun-kafka/statefun-kafka/sf/internal/plan"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
@@ -38,7 +37,7 @@ func (s Server) Run(ctx context.Context, app *plan.App) (err error) {
 		if err != nil {
 			return fmt.Errorf("--token-file: %w", err)
 		}
-		sdkhooks.DemandToken(h, tokens.has)
+		statefun.DemandToken(h, tokens.has)
 	}
 	closeAll, err := app.Open(ctx)
 	if err != nil {

@@ -15,15 +15,24 @@ var (
 	ErrOutcomeUnknown = errors.New("the outcome of the message is unknown")
 )
 
-// A Failure has the parts of an error.
-type Failure struct {
-	Text, Reason, Key string
-	Status            int
-	Causes            []error
+// A ClientError says why a client has no result. Package sf exports and explains it.
+type ClientError struct {
+	// Reason has the words of the worker or the function, without the address and the advice.
+	Reason string
+	// Status is the HTTP status, if an answer has decided the outcome.
+	Status int
+	// Key is the idempotency key, with which the message can be sent again.
+	Key string
+
+	text   string
+	causes []error
 }
 
-// Export makes an *sf.ClientError. Package sf sets it when the program starts.
-var Export func(Failure) error
+// Error names the message, the reason and what to do.
+func (e *ClientError) Error() string { return e.text }
+
+// Unwrap returns the outcome, and the errors of the context and the network.
+func (e *ClientError) Unwrap() []error { return e.causes }
 
 func (r *run) fail(status int, reason, advice string, causes ...error) error {
 	text := fmt.Sprintf("the state of %s/%s: %s", r.Function, r.ID, reason)
@@ -33,7 +42,7 @@ func (r *run) fail(status int, reason, advice string, causes ...error) error {
 	if advice != "" {
 		text += ". " + advice
 	}
-	return Export(Failure{Text: text, Reason: reason, Key: r.key, Status: status, Causes: slices.DeleteFunc(causes, func(e error) bool { return e == nil })})
+	return &ClientError{Reason: reason, Status: status, Key: r.key, text: text, causes: slices.DeleteFunc(causes, func(e error) bool { return e == nil })}
 }
 
 // gatewayStatuses are those with which a proxy has not passed the request on.

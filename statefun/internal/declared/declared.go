@@ -13,10 +13,6 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/jsontype"
 )
 
-// WarnTo makes a *statefun.Handler give its warnings to a function, and not to its log. It gives
-// those of the start at once. Package statefun sets WarnTo for statefuntest when the program starts.
-var WarnTo func(handler any, warn func(text string))
-
 // A program may declare something for each message, so what is kept has limits.
 const (
 	MostWarnings = 100

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/inprocess"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/health"
@@ -113,7 +112,7 @@ func NewMapLab(t *testing.T, direct bool, spec string, changes ...func(*worker.C
 		}
 		c.Functions = nil
 		if direct {
-			c.Functions = inprocess.Of(handler)
+			c.Functions = statefun.InProcess(handler)
 		}
 	}}, Echo)
 	l.Up()

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/inprocess"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker"
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -87,7 +86,7 @@ func (l *tokenLab) begin(t *testing.T) {
 	l.Lab = lab.New(t, lab.Setting{Module: text, Change: func(c *worker.Config) {
 		c.Functions = nil
 		if l.direct {
-			c.Functions = inprocess.Of(handler)
+			c.Functions = statefun.InProcess(handler)
 			e := &c.Module.Endpoints[0]
 			e.URLPathTemplate, e.Transport = "", module.Transport{Kind: module.TransportInProcess, Call: e.Transport.Call}
 		}

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol/inprocess"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
@@ -56,7 +55,7 @@ func newTipsLab(t *testing.T, order string, embedded bool) *tipsLab {
 	l := lab.New(t, lab.Setting{Module: text, Change: func(c *worker.Config) {
 		c.Functions = nil
 		if embedded {
-			c.Functions = inprocess.Of(handler)
+			c.Functions = statefun.InProcess(handler)
 		}
 	}}, nil)
 	return &tipsLab{Lab: l, random: rand.New(rand.NewPCG(uint64(len(t.Name())), 0)), want: map[string]int64{}}
