@@ -15,6 +15,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 )
 
 const module = "github.com/statefun-kafka/statefun-kafka/"
@@ -95,8 +96,19 @@ func readPackage(folder string) (source, error) {
 		}
 	}
 	pkg, err := doc.NewFromFiles(files, parsed, module+folder)
-	return source{pkg, imports}, err
+	if err != nil {
+		return source{}, err
+	}
+	pkg.Funcs = slices.DeleteFunc(pkg.Funcs, mayChange)
+	for _, t := range pkg.Types {
+		t.Funcs = slices.DeleteFunc(t.Funcs, mayChange)
+	}
+	return source{pkg, imports}, nil
 }
+
+// mayChange reports whether a function is exported only for another package of the module. The site
+// leaves it out, because programs may rely on each name that the manual shows.
+func mayChange(f *doc.Func) bool { return strings.HasSuffix(f.Doc, "; may change.\n") }
 
 // aliased returns the type of another package of the module for which an alias stands, or nil.
 // Readers need its fields and methods, and the site has no page for that package.
