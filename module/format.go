@@ -85,8 +85,7 @@ func ParseFormat(key, value string) (f Format, err error) {
 	return Format{KeyFormat(key), ValueFormat(value)}.withDefaultKey(), err
 }
 
-// withDefaultKey lets one word stand for Debezium's keys and values. The word is a value of a
-// released key, which older workers refuse. They would only warn of a new key.
+// withDefaultKey lets one word stand for Debezium's keys and values.
 func (f Format) withDefaultKey() Format {
 	if f.Key == "" && f.Value == ValueDebezium {
 		f.Key = KeyDebezium

@@ -120,7 +120,7 @@ func TestMessagesWaitForAWorkerThatHasMaps(t *testing.T) {
 	for _, hasHead := range []bool{false, true} {
 		request := toFunction(requestWith(nil, protocol.StateValue{Name: "notes", Type: notesType, Value: []byte("head"), Present: hasHead}))
 		if w := serve("forget,tombstones", "", request); w.Code != 429 || !strings.Contains(w.Body.String(), "map-state: upgrade the worker") {
-			t.Errorf("an old worker gets %d %s", w.Code, w.Body)
+			t.Errorf("a runtime without the feature gets %d %s", w.Code, w.Body)
 		}
 		if all := answersOf(t, serve("", bundleType, bundled(request)).Body); all[0].status != 429 || all[0].after != 5 {
 			t.Errorf("a bundle gets %v", all)

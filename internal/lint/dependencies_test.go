@@ -15,7 +15,7 @@ import (
 // cannot leave the module of its package.
 var onlyForTests = map[string]string{
 	"github.com/apache/flink-statefun/statefun-sdk-go/v3": "tests inside internal/protocol and the command line use it, " +
-		"and so do the examples and tests of releases, which must compile in this module",
+		"and so do the examples of the last release, which must compile in this module",
 	"github.com/twmb/avro":            "tests inside internal/kafka/schemas compare the unexported types of our Avro with it",
 	"github.com/twmb/franz-go/pkg/sr": "test/harness/lab and tests inside internal/kafka/registry make this registry fail",
 	"go.opentelemetry.io/proto/otlp": "test/harness/collector decodes traces with it for three packages; " +

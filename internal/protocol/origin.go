@@ -10,8 +10,8 @@ const (
 )
 
 // SchemaNameKey has the name that the registry's schema gives the value of the record, without its
-// namespace. An SDK may choose a class by it. The type name cannot say it, because released servers
-// refuse a type name that they do not know.
+// namespace. An SDK may choose a class by it. The type name cannot say it, because a function
+// refuses a type name that it does not know.
 const SchemaNameKey = "statefun.kafka/schema"
 
 // RecordKey has the key of the record, as the text that keyFormat makes of it. It is null if the
@@ -19,5 +19,6 @@ const SchemaNameKey = "statefun.kafka/schema"
 const RecordKey = "statefun.kafka/key"
 
 // UnreadKey takes the place of RecordKey if the registry does not give the schema of the key. It tells
-// an SDK that the id is not the key. Its value is a RawKey, or null if an older worker has read the record.
+// an SDK that the id is not the key. Its value is a RawKey, or null in a stored message
+// that has kept no raw key.
 const UnreadKey = "statefun.kafka/unread-key"

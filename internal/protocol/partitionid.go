@@ -17,8 +17,8 @@ const (
 	// TopicIDKey has the TopicIDText of the topic.
 	TopicIDKey = "statefun.kafka/topic-id"
 	// LeaderEpochKey has the epoch of the leader that wrote the record. After Kafka has cut a log, it
-	// tells the records apart that have had the same offset. It is -1 if an older version has stored
-	// the record, which is then the same record as one of any epoch.
+	// tells the records apart that have had the same offset. It is -1 for a waiting message or a
+	// dead letter that is stored without its epoch, and is then the same record as one of any epoch.
 	LeaderEpochKey = "statefun.kafka/leader-epoch"
 	// GapKey counts the offsets just before the record that hold nothing for functions: markers, and
 	// records that are aborted or skipped by their type. An invalid record is no part of a gap, because

@@ -7,7 +7,7 @@ import (
 )
 
 // A RawKey has all that is needed to decode the key of a record later, on any worker. It is stored as
-// the value of UnreadKey, at which neither SDKs nor older workers look.
+// the value of UnreadKey, at which SDKs do not look.
 type RawKey struct {
 	Registry, Subject string
 	Key               []byte

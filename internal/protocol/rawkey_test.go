@@ -12,10 +12,10 @@ func TestOnlyARecordWithTheBytesOfItsKeyHasARawKey(t *testing.T) {
 		t.Errorf("got %q, %t", got, found)
 	}
 	for name, invocation := range map[string][]byte{
-		"of an older worker": AppendInvocation(nil, nil, argument, KafkaHeader{Key: UnreadKey}),
-		"passed on":          AppendInvocation(nil, &Address{ID: "a"}, argument, unread),
-		"damaged":            AppendInvocation(nil, nil, argument, KafkaHeader{Key: UnreadKey, Value: unread.Value[:len(unread.Value)-1]}),
-		"without the header": AppendInvocation(nil, nil, argument),
+		"stored without a raw key": AppendInvocation(nil, nil, argument, KafkaHeader{Key: UnreadKey}),
+		"passed on":                AppendInvocation(nil, &Address{ID: "a"}, argument, unread),
+		"damaged":                  AppendInvocation(nil, nil, argument, KafkaHeader{Key: UnreadKey, Value: unread.Value[:len(unread.Value)-1]}),
+		"without the header":       AppendInvocation(nil, nil, argument),
 	} {
 		if got, found := RawKeyOf(invocation); found {
 			t.Errorf("a message %s has the key %q", name, got)

@@ -69,7 +69,7 @@ func TestPastDatesAreDueAtOnceInTheirOrder(t *testing.T) {
 			t.Errorf("%s: %v", word, err)
 		}
 	}
-	h.Send(ada, statefun.String.Of("passed on").WithHeaders(statefun.Header{Key: "statefun.kafka/due", Value: []byte("5")})) // as an older worker delivers it
+	h.Send(ada, statefun.String.Of("passed on").WithHeaders(statefun.Header{Key: "statefun.kafka/due", Value: []byte("5")})) // as a runtime that does not know the header delivers it
 	if d := h.Delayed(); len(d) != 1 || !d[0].At.Equal(began.Add(time.Hour)) {
 		t.Errorf("what waits is %+v", d)
 	}

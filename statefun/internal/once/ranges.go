@@ -23,7 +23,7 @@ const (
     SELECT name FROM names WHERE name IS NOT NULL`
 )
 
-// unknownEpoch is that of a record which an older worker has stored, as a waiting message or a dead letter.
+// unknownEpoch is that of a waiting message or a dead letter that is stored without its epoch.
 const unknownEpoch = -1
 
 // keptApart is the stop of a row that marks a name as one of several through which the function has
