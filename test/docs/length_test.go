@@ -36,8 +36,8 @@ func TestThePartsOfTheManualStayWithinTheirBudgets(t *testing.T) {
 		{"the other pages of the reference", "docs/reference/*.md", 56_600},
 		{"the contract for SDKs", "docs/internals/sdk.md docs/internals/many-calls.md", 6_650},
 		{"the details behind the reference", detailPages, 12_950},
-		{"the pages for contributors", "CONTRIBUTING.md docs/internals/*.md", 12_200},
-		{"the guides", "docs/*.md", 52_000},
+		{"the pages for contributors", "CONTRIBUTING.md docs/internals/*.md", 12_100},
+		{"the guides", "docs/*.md", 51_200},
 		{"the entries of the changelog", "CHANGELOG.md", 1_650},
 	} {
 		words := 0
