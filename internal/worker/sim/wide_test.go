@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strconv"
 	"strings"
@@ -108,7 +109,8 @@ type wideRun struct {
 	timeout       time.Duration
 	endpoint      string // further keys
 	before        func(ctx *statefun.Context, value string) error
-	intercept     func(*protocol.Request) error // of a function in process
+	intercept     func(*protocol.Request) error   // of a function in process
+	wrap          func(http.Handler) http.Handler // of a remote one
 }
 
 func ignoreFurther(r *protocol.Request) error {
@@ -149,7 +151,11 @@ func (r wideRun) newLab(t *testing.T) *lab.Lab {
 		}
 	}}, nil)
 	if r.remote {
-		server := memnet.NewServer(handler)
+		var served http.Handler = handler
+		if r.wrap != nil {
+			served = r.wrap(handler)
+		}
+		server := memnet.NewServer(served)
 		t.Cleanup(server.Close)
 		lab.NewModuleFile(l, strings.ReplaceAll(module, "http://localhost:1/", server.URL))
 	}
@@ -323,6 +329,26 @@ func TestARecordThatBlocksTheServerCostsNoEarlierOne(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The SDKs of Flink StateFun make no offer, and may refuse a request with an unknown field.
+func TestAServerThatMakesNoOfferGetsNoWideCall(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		withoutOffer := func(sdk http.Handler) http.Handler {
+			return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				written := httptest.NewRecorder()
+				sdk.ServeHTTP(written, r)
+				answer, err := protocol.ParseAnswer(written.Body.Bytes())
+				if err != nil || len(answer.Taken) > 0 {
+					t.Errorf("the call was wide, or its answer cannot be read: %v", err)
+				}
+				answer.Taken = nil
+				w.Header().Set("Content-Type", "application/octet-stream")
+				w.Write(protocol.AppendAnswer(nil, &answer))
+			})
+		}
+		wideRun{count: 2, remote: true, wrap: withoutOffer}.play(t)
+	})
 }
 
 func TestCallsStayNarrowDuringACanary(t *testing.T) {
