@@ -93,10 +93,7 @@ def test_a_scalar_comes_back_exactly_wherever_it_stands_also_in_the_release(seed
         new, old = Keeper(annotation), released.Keeper(annotation)
         data = new.write(given)
         assert repr(new.read(data)) == repr(old.read(data)) == repr(plain), case
-        try:
-            assert old.write(given) == data, case
-        except released.Unfit:
-            continue
+        assert old.write(given) == data, case
 
 
 @dataclass
@@ -108,12 +105,16 @@ class Derived:
 
 
 @pytest.mark.parametrize(
-    ("annotation", "value"),
-    [(datetime, pd.Timestamp(1001)), (timedelta, pd.Timedelta(1001)), (np.int64, np.int64(3)), (Derived, Derived(1))],
+    ("annotation", "value", "data"),
+    [
+        (datetime, pd.Timestamp(1001), b'{"@type":"Timestamp","@value":"1970-01-01 00:00:00.000001001"}'),
+        (timedelta, pd.Timedelta(1001), b'{"@type":"Timedelta","@value":"0 days 00:00:00.000001001"}'),
+        (np.int64, np.int64(3), b'"3"'),
+        (Derived, Derived(1), b'{"n":1,"@more":{}}'),
+    ],
 )
-def test_what_the_release_has_stored_stays_so(annotation, value):
-    data = Keeper(annotation).write(value)
-    assert data == released.Keeper(annotation).write(value)
+def test_what_releases_have_stored_stays_so(annotation, value, data):
+    assert Keeper(annotation).write(value) == data
     assert repr(Keeper(annotation).read(data)) == repr(value)
 
 
@@ -191,7 +192,8 @@ def test_a_mapped_dataclass_is_stored(caplog):
         session.add_all(cars := [Car(date(2020, 1, 2)), Car(date(2020, 1, 2), Colour.RED)])
         session.commit()
     assert result(kit_for(list[Car], cars)) == repr(cars)
-    assert Keeper(Car).read(released.Keeper(Car).write(cars[0])) == cars[0]
+    stored_by_0_5 = b'{"id":{"@type":"int","@value":1},"built":{"@type":"date","@value":"2020-01-02"},"colour":null,"@more":{}}'
+    assert Keeper(Car).read(stored_by_0_5) == cars[0]
     assert not caplog.messages
 
 
