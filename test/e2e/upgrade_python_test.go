@@ -1,10 +1,8 @@
 package e2e
 
 import (
-	"bytes"
 	"encoding/binary"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -16,7 +14,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -94,12 +91,11 @@ type officeVersion struct {
 	url     *url.URL
 }
 
-// functionServers is a load balancer. Its servers take turns, but a call that was refused goes to the last one, so that no chance delays the test.
+// functionServers is a load balancer. Its servers take turns.
 type functionServers struct {
 	url             string
 	servers         atomic.Pointer[[]*url.URL]
 	calls, refusals atomic.Int64
-	refused         sync.Map // of the bodies of calls
 }
 
 func newFunctionServers(t *testing.T, first *url.URL) *functionServers {
@@ -114,21 +110,10 @@ func newFunctionServers(t *testing.T, first *url.URL) *functionServers {
 func (f *functionServers) use(servers ...*url.URL) { f.servers.Store(&servers) }
 
 func (f *functionServers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	body, err := io.ReadAll(r.Body)
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusBadGateway)
-		return
-	}
-	r.Body = io.NopCloser(bytes.NewReader(body))
 	servers := *f.servers.Load()
-	turn := len(servers) - 1
-	if _, refused := f.refused.Load(string(body)); !refused {
-		turn = int(f.calls.Add(1)) % len(servers)
-	}
-	proxy := httputil.NewSingleHostReverseProxy(servers[turn])
+	proxy := httputil.NewSingleHostReverseProxy(servers[int(f.calls.Add(1))%len(servers)])
 	proxy.ModifyResponse = func(answer *http.Response) error {
 		if answer.StatusCode == http.StatusConflict {
-			f.refused.Store(string(body), true)
 			f.refusals.Add(1)
 		}
 		return nil
