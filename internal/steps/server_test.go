@@ -175,7 +175,7 @@ func TestFunctionThatIgnoresItsDeadlineKeepsItsPlace(t *testing.T) {
 
 func TestFaultsOfAFunctionBecomeReports(t *testing.T) {
 	for want, do := range map[string]func(context.Context) Report{
-		`"error":"panic: boom","place":"steps/server_test.go:`: func(context.Context) Report { panic("boom") },
+		`"error":"panic: boom","place":"steps/server_test.go:`:   func(context.Context) Report { panic("boom") },
 		`"error":"it has ended its goroutine"`:                   func(context.Context) Report { runtime.Goexit(); return paid },
 		`its time-out of 1m0s, and may still have an effect: co`: takes(time.Hour),
 		`and return where it is","final":true`:                   func(context.Context) Report { return Report{Value: make([]byte, workflow.ResultBytes+1)} },
