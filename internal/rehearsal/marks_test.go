@@ -15,6 +15,7 @@ func TestAMarkThatOnlyOneSDKWritesIsIgnored(t *testing.T) {
 		request = `,"records":[{"egress":"a/bank","type":"statefun.http/Request","value":{"json":{%s}}}]`
 		answer  = `,"records":[{"egress":"a/out","type":"statefun.http/Answer","value":{"headers":{%s}}}]`
 		start   = `,"messages":[{"function":"a/child","id":"c","type":"a/Refund","value":{},"headers":[{"key":"statefun.workflow/call","value":"1"}%s]}]`
+		refusal = `,"messages":[{"function":"statefun.http/1","id":"c","type":"statefun.http/Answer","value":{},"headers":[{"key":"h","value":"1"}%s]}]`
 		version = `,{"key":"statefun.workflow/version","value":"%d"}`
 	)
 	for name, c := range map[string]struct {
@@ -30,6 +31,7 @@ func TestAMarkThatOnlyOneSDKWritesIsIgnored(t *testing.T) {
 		"a raised version":           {attempt, `"versions":5`, `"versions":7`, 0, 1},
 		"a request of the user":      {request, ``, `"versions":7`, 1, 0},
 		"the answer for a client":    {answer, ``, `"statefun-run-state":"cancelled"`, 0, 1},
+		"the refusal of a client":    {refusal, ``, `,{"key":"statefun.workflow/refused","value":"there is no such run"}`, 0, 1},
 		"the start of a child":       {start, ``, fmt.Sprintf(version, 2), 0, 1},
 		"a raised child":             {start, fmt.Sprintf(version, 2), fmt.Sprintf(version, 3), 0, 1},
 		"a header of the user":       {start, ``, `,{"key":"version","value":"2"}`, 1, 0},

@@ -198,6 +198,28 @@ def test_a_model_keeps_what_was_given_and_its_private_attributes():
     assert (came, came._cursor, came.model_dump(exclude_unset=True)) == (page, 7, {"more": 1})
 
 
+def test_each_mark_is_read_and_written_as_releases_have_stored_it():
+    @dataclass
+    class Visit:
+        at: datetime
+
+        def __post_init__(self):
+            self.count = 0
+
+    class Guest(pydantic.BaseModel, extra="allow"):
+        visit: Visit
+        room: int = 1
+        _token: str = ""
+
+    stored = (
+        b'{"visit":{"at":{"@type":"datetime","@value":"2026-01-02T03:00:00+01:00","@with":"Europe/Berlin"},"@more":{"count":2}},'
+        b'"@unset":{"room":1},"@extra":{"pet":"cat"},"@private":{"_token":"t"}}'
+    )
+    guest = Keeper(Guest).read(stored)
+    assert (guest.visit.at.tzinfo, guest.visit.count, guest.pet, guest._token) == (ZoneInfo("Europe/Berlin"), 2, "cat", "t")
+    assert Keeper(Guest).write(guest) == stored
+
+
 def test_the_sets_that_come_of_a_kept_set_are_sorted_too():
     letters = back(set("qwertzuiop"), set[str])
     for each in (letters, letters - {"q"}, {"a"} | letters, letters.union("ab"), copy.deepcopy(letters), back(frozenset(letters))):
