@@ -16,15 +16,22 @@ type Detail struct {
 	AboutCertificate bool   // with status 401: the client's certificate is missing or not valid
 }
 
-const listingCalls = "list the recorded calls"
+const (
+	listsAllPaths = "openapi.json lists all paths"
+	listingCalls  = "list the recorded calls"
+)
 
 // parameterFault matches what explain makes of huma's error about a query parameter.
 var parameterFault = regexp.MustCompile(`(?s)^query\.(\w+): (.*)`)
 
 // unknownPath is the detail for a path that the API does not have.
 func unknownPath(path string) string {
-	return fmt.Sprintf("there is no %s; %s/openapi.json lists all paths. A / in a name is written %%2F", path, Prefix)
+	return fmt.Sprintf("there is no %s; %s/%s. A / in a name is written %%2F", path, Prefix, listsAllPaths)
 }
+
+// IsUnknownPath reports whether a detail says that the API lacks a path. Such a 404 says nothing of
+// what is stored.
+func IsUnknownPath(detail string) bool { return strings.Contains(detail, listsAllPaths) }
 
 // ParseDetail reads the detail of an error that a worker has answered with.
 func ParseDetail(text string) Detail {

@@ -86,6 +86,8 @@ func refused(resp *http.Response, body []byte) error {
 		e.again = max(pause, time.Second)
 	}
 	switch {
+	case e.Kind == NotFound && adminapi.IsUnknownPath(e.Detail): // NotFound would tell a script that there is nothing to delete.
+		e.Kind, e.Detail = Failed, "a worker does not know this request, so compare the versions that statefun-kafka workers lists: "+e.Detail
 	case resp.StatusCode != http.StatusUnauthorized:
 	case e.Facts.AboutCertificate:
 		e.Detail, e.Remedy = "the worker wants a client certificate", GiveCertificate
