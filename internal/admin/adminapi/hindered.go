@@ -7,11 +7,14 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 )
 
-// hindrances asks all workers what keeps them from their work, and for their notes.
+// hindrances asks all workers what keeps them from their work, and for their notes and versions.
 func (s *Server) hindrances(ctx context.Context) (all WorkerList, missing []Missing, err error) {
 	parts, missing, err := ask(ctx, s, list(Prefix+"/workers").to(everybody), s.itself)
 	for _, p := range parts {
 		all.addFindings(&p.list)
+		if i := slices.IndexFunc(p.list.Workers, func(m control.Member) bool { return m.Self }); i >= 0 {
+			all.Workers = append(all.Workers, p.list.Workers[i])
+		}
 	}
 	return all, missing, err
 }

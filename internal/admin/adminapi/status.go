@@ -28,7 +28,7 @@ type Status struct {
 
 // Trouble is something that is wrong.
 type Trouble struct {
-	Kind     TroubleKind `json:"kind" enum:"no-answer,restoring,endpoint-down,endpoint-refuses,service-down,service-paused,no-endpoint,function-paused,failing,address-paused,given-up,runs-failed,module-refused,held-back,partitions-added,not-ready,open-transaction,recording,canary-down,canary-ended,mostly-invalid,code-differs,skipping,limit,slow-call,draining,retrying,clients-wait,clients-fail,requests-wait,requests-fail,egress-removed,undelivered,no-standby,modules-differ,schedule-ahead,stopped,timers-wait,timers-overtake,large-state,table-loads,throttled,topic-changed,not-read"`
+	Kind     TroubleKind `json:"kind" enum:"no-answer,restoring,endpoint-down,endpoint-refuses,service-down,service-paused,no-endpoint,function-paused,failing,address-paused,given-up,runs-failed,module-refused,held-back,partitions-added,not-ready,open-transaction,recording,canary-down,canary-ended,mostly-invalid,code-differs,skipping,limit,slow-call,draining,retrying,clients-wait,clients-fail,requests-wait,requests-fail,egress-removed,undelivered,no-standby,modules-differ,old-worker,schedule-ahead,stopped,timers-wait,timers-overtake,large-state,table-loads,throttled,topic-changed,not-read"`
 	What     string      `json:"what" doc:"One sentence, without a full stop"`
 	Why      string      `json:"why,omitempty" doc:"The last error"`
 	Since    *time.Time  `json:"since,omitempty" doc:"When it began, if it is known"`
@@ -63,6 +63,7 @@ const (
 	TroubleUndelivered    TroubleKind = "undelivered"      // a sink or another cluster does not take its records in time
 	TroubleNoStandby      TroubleKind = "no-standby"       // there are too few workers for standbyReplicas
 	TroubleModulesDiffer  TroubleKind = "modules-differ"   // the workers do not run the same module
+	TroubleOldWorker      TroubleKind = "old-worker"       // a worker is of a release before the previous one
 	TroubleScheduleAhead  TroubleKind = "schedule-ahead"   // a schedule is silent because a clock was ahead
 
 	TroubleNotReady        TroubleKind = control.HindranceNotReady        // a worker cannot join the group, take over partitions or commit
@@ -92,6 +93,7 @@ type findings struct {
 	application control.Application
 	workers     []control.Member
 	differing   []Trouble // of the workers' modules
+	tooOld      []Trouble // of the workers' versions
 	partitions  *body[PartitionList]
 	modules     *body[ModuleList]
 	endpoints   *body[EndpointList]
@@ -149,6 +151,7 @@ func (s *Server) look(ctx context.Context) (found *findings, err error) {
 		func() error {
 			told, unasked, err := s.hindrances(ctx)
 			found.hindrances, found.notes, found.unasked = told.Hindrances, told.Notes, unasked
+			found.tooOld = OldWorkerTroubles(s.version, told.Workers...)
 			return err
 		},
 		func() (err error) { found.failedRuns, err = s.failedRuns(ctx, nil); return },

@@ -15,7 +15,8 @@ import (
 // troubles says what is wrong, by what the workers tell. What may be the cause of the rest comes first.
 func (f *findings) troubles() []Trouble {
 	causes, effects := hindranceTroubles(f.hindrances)
-	list := append([]Trouble{}, causes...)
+	list := append([]Trouble{}, f.tooOld...)
+	list = append(list, causes...)
 	list = append(list, missingTroubles(slices.Concat(f.partitions.Body.Missing, f.modules.Body.Missing, f.endpoints.Body.Missing, f.services.Body.Missing,
 		f.functions.Body.Missing, f.backlog.Body.Missing, f.paused.Body.Missing, f.unasked))...)
 	list = append(list, standbyTroubles(&f.application, len(f.workers))...)

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -36,6 +37,7 @@ The exit code is 0 if the application answers. With --check it is 1 if there is 
 		if err != nil {
 			return err
 		}
+		addIfTooOld(found, p.Version)
 		if err := s.print(found, func() error { return s.printStatus(found) }); err != nil {
 			return err
 		}
@@ -44,6 +46,18 @@ The exit code is 0 if the application answers. With --check it is 1 if there is 
 		}
 		return nil
 	})
+}
+
+// addIfTooOld names the worker that has answered, if it is too old for this program. That worker
+// cannot know it, and would say that all is well.
+func addIfTooOld(o *adminapi.Status, own string) {
+	asked := control.Member{Name: "at this admin address", Version: o.Version}
+	if i := slices.IndexFunc(o.Workers, func(m control.Member) bool { return m.Self }); i >= 0 {
+		asked.Name = o.Workers[i].Name
+	}
+	if old := adminapi.OldWorkerTroubles(own, asked); len(old) > 0 {
+		o.Healthy, o.Troubles = false, append(old, o.Troubles...)
+	}
 }
 
 func (s *session) printStatus(o *adminapi.Status) error {
