@@ -101,7 +101,8 @@ def _problems_of_types(topic: Topic) -> Iterable[str]:
     if isinstance(topic.type, Topic):
         yield "a dict of topics has classes as its values: give an sf.Topic alone or in a list"
     if isinstance(topic.type, str):
-        yield f"{topic.type!r} is a text, where the class of the records belongs: for the field with the id, write id={topic.type!r}"
+        as_id = f". If it is the field with the id, write id={topic.type!r}" if path_of(topic.type) and " " not in topic.type else ""
+        yield f"{topic.type!r} is a text, where the class of the records belongs: give the class, or only the name of the topic{as_id}"
     if not isinstance(topic.type, Hashable):
         yield f"{topic.type!r} stands where the class of the records belongs: give a class, or several as A | B"
     if topic.types is None:
@@ -267,7 +268,7 @@ def _keys(app: App, topic: Topic, annotated: Sequence[Any], takes: Collection[by
 
 
 def _check_bytes(classes: list[Any]) -> None:
-    """With other formats this is only a warning, because a program may decode the text themselves."""
+    """With other formats this is only a warning, because a program may decode the text itself."""
     if fields := [field for cls in classes if is_record(cls) for field in Reader(cls).bytes_as_text()]:
         raise TypeError(f"{fields[0]} would get the base64 of its column: set val_json_bytes and ser_json_bytes of the model to 'base64'")
 
