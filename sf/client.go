@@ -47,6 +47,10 @@ type CallOptions struct {
 // A ClientError says why a [Client] has no result. With [errors.Is], it also says what has become of the
 // message: see [ErrRefused]. If it is none of those errors, the function has answered with a status
 // from 400, an answer cannot be read or fetched, or the worker does not know the function.
+//
+// Its field Reason has the words of the worker or the function, without the address and the advice.
+// Status is the HTTP status, if an answer has decided the outcome. Key is the idempotency key, with
+// which the message can be sent again.
 type ClientError = webclient.ClientError
 
 // These errors say what has become of a [Client]'s message.
