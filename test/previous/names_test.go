@@ -144,10 +144,11 @@ func goNames(t *testing.T, tree string) (names []string) {
 				continue
 			}
 			names = append(names, pkg.Name()+"."+name)
-			if _, isType := object.(*types.TypeName); isType {
-				for _, member := range membersOf(object.Type()) {
-					names = append(names, pkg.Name()+"."+name+"."+member)
-				}
+			if _, isType := object.(*types.TypeName); !isType {
+				continue
+			}
+			for _, member := range membersOf(object.Type()) {
+				names = append(names, pkg.Name()+"."+name+"."+member)
 			}
 		}
 	}
