@@ -74,6 +74,7 @@ func (a *application) module() string {
 	stored, err := os.ReadFile(a.path("module.yaml"))
 	must(a.t, err)
 	text := strings.Replace(string(stored), "PARTITIONS", fmt.Sprint(a.partitions), 1)
+	text = strings.ReplaceAll(text, `giveUpAfter: "365d"`, `giveUpAfter: "36500d"`) // of the steps in generated modules
 	for host, address := range a.addresses {
 		text = strings.ReplaceAll(text, host, address)
 	}

@@ -61,6 +61,8 @@ func record(t *testing.T, r release) {
 	}
 	a.broker.Close()
 	a.killRescale()
+	time.Sleep(max(time.Until(due), time.Until(firstTick)))
+	a.noteLaterKeys()
 	text, err := json.MarshalIndent(a.notes, "", " ")
 	must(t, err)
 	must(t, os.WriteFile(a.path("notes.json"), text, 0o600))
@@ -68,7 +70,6 @@ func record(t *testing.T, r release) {
 		t.FailNow()
 	}
 	a.run(exec.Command("tar", "--owner=0", "--group=0", "--numeric-owner", "-czf", r.archive(), "-C", a.folder, "."))
-	time.Sleep(max(time.Until(due), time.Until(firstTick)))
 }
 
 // buildRelease builds the programs of a release from the git history.
@@ -149,6 +150,24 @@ func (a *application) ownTopics() (names []string) {
 		}
 	}
 	return names
+}
+
+// noteLaterKeys lets the release go on with a copy. That tells the idempotency keys of its runs' next
+// requests, which today's SDKs have to compute from the journals.
+func (a *application) noteLaterKeys() {
+	if a.release < withWorkflows {
+		return
+	}
+	later := &application{t: a.t, programs: a.programs, release: a.release, folder: a.t.TempDir(), id: a.id, partitions: partitions, notes: a.notes}
+	must(a.t, os.CopyFS(later.folder, os.DirFS(a.folder)))
+	later.startBroker("broker")
+	later.start(later.path("state"))
+	for _, s := range storiesOf(a.release) {
+		if s.laterPath != "" {
+			later.noteKey(s.laterPath)
+		}
+	}
+	must(a.t, later.worker.Stop())
 }
 
 // killRescale starts a rescale on a copy of the broker, and kills it when it has created its topics.

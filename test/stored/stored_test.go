@@ -144,6 +144,9 @@ func (a *application) goOn() {
 		if !slices.Contains(s.lostIn, filepath.Base(a.t.Name())) {
 			s.goOn(a)
 		}
+		if s.laterPath != "" {
+			a.checkKey(s.laterPath)
+		}
 	}
 	must(a.t, a.worker.Stop())
 	a.checkOutput()
@@ -157,9 +160,12 @@ func (a *application) checkExport() {
 	path := filepath.Join(a.t.TempDir(), "export.jsonl")
 	a.run(a.command("state", "export", path))
 	got := a.exported(path)
-	if a.release < withAdmin {
-		if len(got) == 0 {
-			a.t.Error("the export is empty")
+	if a.release < withAdmin { // It could not export.
+		for _, id := range someIDs("count") {
+			twice := exportedValue{Function: "plain/script", ID: id, State: "visits", Type: "io.statefun.types/long", Bytes: "CQIAAAAAAAAA"}
+			if !got[twice] {
+				a.t.Errorf("today's export lacks %+v", twice)
+			}
 		}
 		return
 	}

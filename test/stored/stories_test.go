@@ -11,6 +11,7 @@ import (
 type story struct {
 	since, until release // until is 0 if today's version stores this too
 	rows         rows
+	laterPath    string   // of a request that only the second half makes
 	lostIn       []string // the ways of TestArchives that leave its topic behind, as the manual says
 	store, goOn  func(*application)
 }

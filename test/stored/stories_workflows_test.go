@@ -12,12 +12,12 @@ var workflowStories = []story{
 	formatStory(withSpentKeys, 0, 4),
 	runStory(withWorkflows, "py", "child", func(a *application, id string) { a.expect(id+" child", "asked") }, approve("py")),
 	runStory(withWorkflows, "py", "sleep", nil, nil),
-	runStory(withWorkflows, "py", "request", (*application).noteKey, nil),
-	runStory(withSteps, "py", "step", (*application).noteKey, nil),
+	paymentStory(withWorkflows, "py", "request"),
+	paymentStory(withSteps, "py", "step"),
 	runStory(withSteps, "py", "pages", (*application).noteKey, nil),
 	runStory(withSF, "sf", "signal", nil, approve("sf")),
 	runStory(withSF, "sf", "sleep", nil, nil),
-	runStory(withSF, "sf", "step", (*application).noteKey, nil),
+	paymentStory(withSF, "sf", "step"),
 	{ // The second version of a workflow has begun a run, which so has format 3.
 		since: withVersions,
 		rows:  rows{task.RowState: `"format":3`},
@@ -94,6 +94,13 @@ func runStory(since release, namespace, name string, reached, release func(a *ap
 			}
 		},
 	}
+}
+
+// paymentStory leaves a run in the first of two payments.
+func paymentStory(since release, namespace, name string) story {
+	s := runStory(since, namespace, name, (*application).noteKey, nil)
+	s.laterPath = namespace + "-run-" + name + "/later"
+	return s
 }
 
 func approve(namespace string) func(*application, string) {

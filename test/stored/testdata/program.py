@@ -193,8 +193,10 @@ if RELEASE >= 4:
                 await wf.sleep(SOON)
             case "request":
                 await wf.request(bank, sf.Request(path=wf.id))
+                await wf.request(bank, sf.Request(path=f"{wf.id}/later"))
             case "step":
                 await wf.run(pay, wf.id)
+                await wf.run(pay, f"{wf.id}/later")
             case "pages":
                 await wf.gather(*(wf.run(echo, f"{i}" * 2000) for i in range(10)))
                 await wf.run(pay, wf.id)

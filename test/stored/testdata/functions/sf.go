@@ -100,7 +100,9 @@ func (r *Refund) Run(ctx *workflow.Context, claim Claim) (string, error) {
 	case "sleep":
 		err = ctx.Sleep(soon)
 	default:
-		err = r.Pay.Run(ctx, ctx.ID())
+		if err = r.Pay.Run(ctx, ctx.ID()); err == nil {
+			err = r.Pay.Run(ctx, ctx.ID()+"/later")
+		}
 	}
 	if err != nil {
 		return "", err
