@@ -115,7 +115,7 @@ func smallRelease(t *testing.T) (folder string) {
 	t.Helper()
 	folder = t.TempDir()
 	for file, text := range map[string]string{
-		"CHANGELOG.md": releasedChangelog, "docs/a.md": "App() App()", "docs/b.md": "App()", "docs/c.md": "Map()",
+		"CHANGELOG.md": releasedChangelog, "docs/a.txt": "App() App()", "docs/b.txt": "App()", "docs/c.txt": "Map()",
 		"examples/a.py": "App()", "test/docs/a_test.go": "App()", "sf/app.go": "App()",
 	} {
 		write(t, filepath.Join(folder, file), text)
@@ -125,10 +125,10 @@ func smallRelease(t *testing.T) (folder string) {
 
 func TestAStepChangesItsFilesAndNothingElse(t *testing.T) {
 	folder := smallRelease(t)
-	must(t, upgrade(folder, laterChangelog, []step{{quotation: "State the order of a backlog", edits: []edit{{"docs/*.md", "App()", "App(order)"}}}}))
+	must(t, upgrade(folder, laterChangelog, []step{{quotation: "State the order of a backlog", edits: []edit{{"docs/*.txt", "App()", "App(order)"}}}}))
 	must(t, adapt(folder, []edit{{"test/docs/*_test.go", "App()", "NewApp()"}}))
 	for file, want := range map[string]string{
-		"docs/a.md": "App(order) App(order)", "docs/b.md": "App(order)", "docs/c.md": "Map()",
+		"docs/a.txt": "App(order) App(order)", "docs/b.txt": "App(order)", "docs/c.txt": "Map()",
 		"examples/a.py": "App()", "test/docs/a_test.go": "NewApp()",
 	} {
 		if got := read(t, filepath.Join(folder, file)); got != want {
@@ -139,7 +139,7 @@ func TestAStepChangesItsFilesAndNothingElse(t *testing.T) {
 
 func TestAWrongStepIsRefused(t *testing.T) {
 	const quotation = "State the order"
-	right := edit{"docs/a.md", "App()", "App(order)"}
+	right := edit{"docs/a.txt", "App()", "App(order)"}
 	for name, c := range map[string]struct {
 		quotation string
 		edit      edit
@@ -150,9 +150,9 @@ func TestAWrongStepIsRefused(t *testing.T) {
 		"a quotation above the advice": {"Timers are faster", right, "no section"},
 		"a quotation below the advice": {"Go has workflows", right, "no section"},
 		"a step of the release itself": {"Name the replier", right, "own changelog"},
-		"a text that is not there":     {quotation, edit{"docs/c.md", "App()", ""}, "does not have"},
-		"no old text":                  {quotation, edit{"docs/a.md", "", "x"}, "does not have"},
-		"a file that is not there":     {quotation, edit{"docs/d.md", "App()", ""}, "does not have"},
+		"a text that is not there":     {quotation, edit{"docs/c.txt", "App()", ""}, "does not have"},
+		"no old text":                  {quotation, edit{"docs/a.txt", "", "x"}, "does not have"},
+		"a file that is not there":     {quotation, edit{"docs/d.txt", "App()", ""}, "does not have"},
 		"a file of today's product":    {quotation, edit{"sf/app.go", "App()", ""}, "today's file"},
 	} {
 		err := upgrade(smallRelease(t), laterChangelog, []step{{quotation: c.quotation, edits: []edit{c.edit}}})
