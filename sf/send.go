@@ -5,11 +5,14 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	wire "github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
+	"github.com/statefun-kafka/statefun-kafka/sf/internal/plan"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
@@ -119,6 +122,10 @@ func (a *Ask[S, M, R]) bind(f *function, declared reflect.StructField) {
 // The message waits under that name, as durably as a state, so the name must not change.
 //
 // An address has one waiting message for each Timer. [Timer.For] gives it more.
+//
+// With [ByTime], a delay counts from the time of the message at hand. With the tag `timer:"NAME,clock"`
+// it counts from the clock, as with [ByArrival]. That suits the deadline for something that the
+// function has just sent out, such as a bill.
 type Timer[M any] struct{ timer *bound[timer[M]] }
 
 type timer[M any] struct {
@@ -128,6 +135,8 @@ type timer[M any] struct {
 	token  string
 	hasKey bool // It comes from For.
 	uses   *timerUses
+	// isFromClock is false by arrival, where each delay counts from the clock, so that any worker will do.
+	isFromClock bool
 }
 
 // timerUses is what the process has seen of one field.
@@ -137,9 +146,17 @@ type timerUses struct {
 }
 
 func newTimer[M any](f *function, declared reflect.StructField, w way[M]) *bound[timer[M]] {
-	field, name := f.nameOf(declared.Name), f.tag(declared, "timer")
+	field, tag := f.nameOf(declared.Name), f.tag(declared, "timer")
+	name, option, hasOption := strings.Cut(tag, ",")
+	if hasOption && option != "clock" {
+		f.refuse("%s has the option %q: the only option of a timer is clock, as in `timer:\"late,clock\"`", field, option)
+	}
+	isFromClock := hasOption && f.builder.BacklogOrder == plan.ByTime
+	if isFromClock {
+		f.builder.Require(protocol.FeatureTimersFromClock)
+	}
 	switch other, isTaken := f.timers[name]; {
-	case name == "":
+	case tag == "":
 	case !validName.MatchString(name):
 		f.refuse("%q is no name for the timer %s: "+nameRule, name, field)
 	case isTaken:
@@ -152,7 +169,7 @@ func newTimer[M any](f *function, declared reflect.StructField, w way[M]) *bound
 		f.builder.functions[i].watchTimerKeys(reflect.TypeFor[M]())
 	}
 	f.timers[name], f.UseOfTime = field, cmp.Or(f.UseOfTime, "a timer")
-	return &bound[timer[M]]{f, timer[M]{way: w, field: field, token: string(f.Name) + "/" + name, uses: &timerUses{}}}
+	return &bound[timer[M]]{f, timer[M]{way: w, field: field, token: string(f.Name) + "/" + name, uses: &timerUses{}, isFromClock: isFromClock}}
 }
 
 // keyed returns a timer with its own token. No name has a bracket, and the quotes show where a key ends.
@@ -201,7 +218,11 @@ func (t *timer[M]) after(ctx *Context, id string, delay time.Duration, message M
 	}
 	t.watchSet(ctx, delay, message)
 	t.remove(ctx)
-	ctx.sdk.SendAfterWithToken(max(delay, 0), t.receiver.At(id), t.of(message), t.token)
+	value := t.of(message)
+	if t.isFromClock {
+		value = value.FromClock()
+	}
+	ctx.sdk.SendAfterWithToken(max(delay, 0), t.receiver.At(id), value, t.token)
 }
 
 func (t *timer[M]) at(ctx *Context, id string, date time.Time, message M) {

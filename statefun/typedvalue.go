@@ -23,6 +23,8 @@ type TypedValue struct {
 	whole   []byte
 	headers []Header
 	err     error
+
+	isFromClock bool
 }
 
 var errNoType = errors.New("an empty TypedValue cannot be sent: make one with Type.Of")
@@ -37,6 +39,15 @@ func (v TypedValue) WithHeaders(headers ...Header) TypedValue {
 			v.err = fmt.Errorf("the header key %q is not UTF-8", h.Key)
 		}
 	}
+	return v
+}
+
+// FromClock returns the value for a delay that counts from the end of the call, also with backlogOrder:
+// time, where other delays count from the time of the message at hand. It suits the deadline for
+// something that the call has just sent out, such as a bill. It has no effect on a message without a
+// delay, or with a date. With a runtime that lacks the feature timers-from-clock, the call has no effect.
+func (v TypedValue) FromClock() TypedValue {
+	v.isFromClock = true
 	return v
 }
 

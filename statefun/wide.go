@@ -101,9 +101,11 @@ func (w *wideCall) noteEffects(a *protocol.Answer, self protocol.Address, millis
 	}
 	for ; w.delayed < len(a.Delayed); w.delayed++ {
 		d := &a.Delayed[w.delayed]
+		_, isFromClock := protocol.CutFromClock(d.Argument)
 		switch date, _ := protocol.DueOf(d.Argument); { // The worker refuses a date that cannot be read.
 		case d.Cancel:
 			delete(w.due, d.Token)
+		case date.IsZero() && isFromClock: // It is due after the call, and so after each of its messages.
 		case date.IsZero():
 			w.noteDue(millis+d.Delay.Milliseconds(), d.Token)
 		default:

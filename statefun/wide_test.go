@@ -77,3 +77,15 @@ func TestAWindowSavesWhatItHasTakenBeforeItsTimer(t *testing.T) {
 		t.Errorf("%d records are taken (%v), and the changes are %+v", taken.Messages(), err, answer.Mutations)
 	}
 }
+
+func TestADelayFromTheClockDoesNotEndAWideCall(t *testing.T) {
+	for want, value := range map[int]statefun.TypedValue{1: wideText.Of("late"), 5: wideText.Of("late").FromClock()} {
+		answer := callWide(t, statefun.Function{Type: "t/f", Invoke: func(ctx *statefun.Context, _ statefun.Message) error {
+			ctx.SendAfter(time.Second, ctx.Self(), value)
+			return nil
+		}})
+		if taken, err := protocol.ParseTaken(&answer, 1, 5); err != nil || taken.Messages() != want {
+			t.Errorf("%d records are taken, not %d: %v", taken.Messages(), want, err)
+		}
+	}
+}

@@ -52,3 +52,14 @@ func TestAnAnswerWithAMalformedDateIsRefused(t *testing.T) {
 		t.Errorf("the error is %v", a.Err)
 	}
 }
+
+func TestByArrivalTheHeaderOfADelayFromTheClockIsOnlyRemoved(t *testing.T) {
+	plain := protocol.AppendTypedValue(nil, "test/v", nil)
+	a := delayedBy(t, plain, protocol.AppendMetadata(plain, protocol.KafkaHeader{Key: protocol.FromClockKey, Value: []byte("1")}))
+	if a.Err != nil {
+		t.Fatal(a.Err)
+	}
+	if d := a.Effects.Delayed[0]; !d.Due.IsZero() || d.Delay != 500*time.Millisecond || strings.Contains(string(d.Envelope), protocol.FromClockKey) {
+		t.Errorf("%q is due at %v or after %v", d.Envelope, d.Due, d.Delay)
+	}
+}
