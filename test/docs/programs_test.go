@@ -11,8 +11,8 @@ import (
 )
 
 var (
-	// usesTime finds timers, TTLs and windows in all SDKs. The timeouts of workflows go by the clock in both orders.
-	usesTime = regexp.MustCompile(`\.send\(.*\b(after|at)=|@app\.window|expire_after_|send_after\(|[sS]end(After|At)\w*\(|[eE]xpireAfter|statefun\.Windows`)
+	// usesTime finds timers, TTLs and windows in all SDKs, and Python's workflows that read a topic.
+	usesTime = regexp.MustCompile(`\.send\(.*\b(after|at)=|@app\.window|@app\.workflow\(.*topics?=|expire_after_|send_after\(|[sS]end(After|At)\w*\(|[eE]xpireAfter|statefun\.Windows`)
 	// statesOrder matches code and modules, but no comment that only names the setting.
 	statesOrder = regexp.MustCompile(`sf\.App\(.*backlog_order="|(?m:^ *backlogOrder: )|BacklogOrder(:| =) `)
 	// sdkSuffix ends the folder of an example that shares its module with other languages.
@@ -89,7 +89,7 @@ func TestProgramsThatUseTimeStateTheirBacklogOrder(t *testing.T) {
 			continue
 		}
 		if found++; !statesOrder.MatchString(p.code + p.module) {
-			t.Errorf("a program of %s has %q, and states no backlog order: choose time for rules over a stream, or arrival for conversations", p.name, use)
+			t.Errorf("a program of %s has %q, and states no backlog order: choose one by the table in docs/write/timers.md", p.name, use)
 		}
 	}
 	if found < 30 {

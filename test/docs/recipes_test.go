@@ -71,7 +71,7 @@ from datetime import timedelta
 import statefun_kafka as sf
 from statefun_kafka.workflow import Timeout, Workflow
 
-app = sf.App("shop")
+app = sf.App("shop", backlog_order="arrival")
 
 @dataclass
 class Approval:

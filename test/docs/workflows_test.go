@@ -52,7 +52,7 @@ from datetime import timedelta
 import statefun_kafka as sf
 from statefun_kafka.workflow import Workflow
 
-app = sf.App("shop")
+app = sf.App("shop", backlog_order="arrival")
 
 @dataclass
 class Place:
@@ -112,7 +112,7 @@ const callsOtherSDKs = `
 import statefun_kafka as sf
 from statefun_kafka.workflow import Workflow
 
-app = sf.App("shop")
+app = sf.App("shop", backlog_order="arrival")
 
 @app.workflow(topic="words")
 async def shout(wf: Workflow, word: str) -> str:
