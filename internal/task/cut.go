@@ -3,6 +3,7 @@ package task
 import (
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 )
 
@@ -13,7 +14,7 @@ type Cut struct {
 
 // Cut hands out the rows of the next transaction, whose id proves the commit. They are:
 //   - the last write of each key since the cut before: states and expiry rows, timers and tokens, web
-//     requests, pauses, schedules, retry clocks, the worker's own rows, and deletions of pending rows;
+//     requests, pauses, schedules, open questions, the worker's own rows, and deletions of pending rows;
 //   - new pending rows, see decideRows;
 //   - a progress row for each source that has changed.
 //
@@ -69,6 +70,7 @@ func (qs *Queues) committed() {
 // decideRows makes pending rows of these unfinished messages:
 //   - those that were born inside, which no topic has;
 //   - those whose senders have later messages beside the queue, which a restore would find first;
+//   - those of an address that has got a held message, see Ordering.hold;
 //   - those of the queues to be spilled, as many as LimitCopies allows;
 //   - those before a new row in their queue, which the row would overtake after a crash;
 //   - the other messages of a record that is done in part.
@@ -96,6 +98,10 @@ func (qs *Queues) decideRows(now time.Time) {
 		}
 	}
 	clear(qs.needRows)
+	for q := range qs.beforeHeld {
+		qs.rowsUpTo(q, q.memory())
+	}
+	qs.beforeHeld = nil
 	qs.copySpills(qs.copying.part(now.Sub(qs.cutAt)))
 	qs.cutAt, qs.spared = now, 0
 	for len(qs.partial) > 0 {
@@ -106,6 +112,16 @@ func (qs *Queues) decideRows(now time.Time) {
 				qs.rowsUpTo(q, i+1)
 			}
 		}
+	}
+}
+
+// copyAll lets the next cut make pending rows of all messages that an address has.
+func (qs *Queues) copyAll(a protocol.Address) {
+	if q := qs.find(a); q != nil {
+		if qs.beforeHeld == nil {
+			qs.beforeHeld = map[*Queue]bool{}
+		}
+		qs.beforeHeld[q] = true
 	}
 }
 

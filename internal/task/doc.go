@@ -46,8 +46,8 @@
 //	fired     Its row is deleted, so it cannot be cancelled any more. It is a message at the
 //	          back of its queue, or at the front if it was parked by time.
 //
-// A timer skips each stage in which it has nothing to wait for. Beyond timers.Limits.Parked, it fires
-// without waiting for its address. A timer for a date in the past is held for the records from before
+// A timer skips each stage in which it has nothing to wait for. Beyond timers.Limits.Parked, it stays
+// held. By arrival, a held or parked timer is a barrier for later messages (barrier.go). A timer for a date in the past is held for the records from before
 // it was set, unless it is a tick (timers.Service.MarkTick).
 //
 // By arrival, a timer counts as one that can be cancelled if its sender has the receiver's id, and it has

@@ -7,6 +7,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/httprequest"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/timers"
 	"github.com/statefun-kafka/statefun-kafka/internal/task/web"
 )
 
@@ -37,6 +38,10 @@ const (
 	RowSchedule         RowKind = "schedule"
 	RowEntry            RowKind = "map-entry"
 	RowMapMark          RowKind = "map-mark"
+	RowHeldMessage      RowKind = "held-message"
+	RowNotice           RowKind = "barrier-notice"
+	RowHeldSince        RowKind = "held-since"
+	RowQuestion         RowKind = "open-question"
 )
 
 // RowDescription says how the rows of a kind are recognized, and what they are to a user.
@@ -81,6 +86,11 @@ var RowKinds = []RowDescription{
 		What: "positions of schedules", Loss: "the schedules begin anew, and send no ticks for the times in between"},
 	{Kind: RowEntry, prefix: state.NamespacePrefix(state.KindValue, state.EntryNamespace)},
 	{Kind: RowMapMark, prefix: state.NamespacePrefix(state.KindValue, state.MarkNamespace)},
+	{Kind: RowHeldMessage, prefix: []byte{state.KindTimer}, has: isTimerThat(timers.IsHeldMessage),
+		What: "messages that are held behind timers", Loss: "their functions do not get them"},
+	{Kind: RowNotice, prefix: []byte{state.KindTimer}, has: isTimerThat(timers.IsNotice)},
+	{Kind: RowHeldSince, prefix: state.FunctionPrefix(state.KindExpiry, heldSinceType)},
+	{Kind: RowQuestion, prefix: state.NamespacePrefix(state.KindExpiry, askedNamespace)},
 }
 
 // KindOf returns the kind of a row, which is empty for a row that state.CheckVersion refuses for its key.
@@ -115,6 +125,13 @@ func isHTTPPart(value []byte) bool {
 func isWebOpen(value []byte) bool {
 	r, err := web.Parse(protocol.Address{}, value)
 	return err == nil && r.Status == web.Open
+}
+
+func isTimerThat(is func(*state.Timer) bool) func(value []byte) bool {
+	return func(value []byte) bool {
+		t, err := state.ParseTimer(value)
+		return err == nil && is(&t)
+	}
 }
 
 func isDelayedAnswer(value []byte) bool {

@@ -10,8 +10,6 @@ import (
 type limits struct {
 	timers timers.Limits
 	states states.Limits
-	// besideBytes bounds the messages that wait beside their queues, with MessageCost for each.
-	besideBytes int64
 	// searchedForOwn bounds the messages on disk that an operator's forget reads, because the loop waits meanwhile.
 	searchedForOwn int
 	// restored is how many pending messages of an address are read at a restore, and restoredBytes is how much heap
@@ -34,5 +32,5 @@ var defaultLimits = limits{
 	timers: timers.Limits{InMemory: 8192, Parked: 100_000, Indexed: 50_000, Skipped: 256, Backlog: 8},
 	states: states.Limits{Swept: 256, SweptEntries: 2048},
 
-	restored: 16, restoredBytes: 2 << 20, messages: 1024, kept: 64, addresses: 50_000, besideBytes: 4 << 20, searchedForOwn: 100_000,
+	restored: 16, restoredBytes: 2 << 20, messages: 1024, kept: 64, addresses: 50_000, searchedForOwn: 100_000,
 }

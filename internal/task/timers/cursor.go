@@ -90,12 +90,12 @@ func (s *Service) advance() error {
 	if len(s.upcoming.near) > 0 {
 		return nil
 	}
-	return s.load(&s.upcoming, endOfTimers, nil)
+	return s.load(&s.upcoming, endOfTimers, s.limits.InMemory, nil)
 }
 
 // load brings the next timers before end into memory: those of the store, and those of the overlay that lie among them. If wanted is
 // not nil, it selects the rows.
-func (s *Service) load(d *cursor, end Ref, wanted func(Ref, []byte) (bool, error)) error {
+func (s *Service) load(d *cursor, end Ref, limit int, wanted func(Ref, []byte) (bool, error)) error {
 	from := d.unread
 	if !from.before(end) {
 		return nil
@@ -114,8 +114,8 @@ func (s *Service) load(d *cursor, end Ref, wanted func(Ref, []byte) (bool, error
 		}
 		return err
 	}
-	err := s.rows.Store.Scan(from.key(), end.key(), s.limits.InMemory, visit)
-	if n == s.limits.InMemory {
+	err := s.rows.Store.Scan(from.key(), end.key(), limit, visit)
+	if n == limit {
 		end = Ref{ref.FireAt, ref.Seq + 1}
 	}
 	if err == nil {

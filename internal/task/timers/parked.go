@@ -70,9 +70,6 @@ func (p *parking) of(a protocol.Address) []Parked {
 	return nil
 }
 
-// CanPark reports whether the limit leaves room for Park.
-func (s *Service) CanPark() bool { return len(s.byTime.listOf) < s.limits.Parked }
-
 // Park parks a timer by its time, until Unpark.
 func (s *Service) Park(a protocol.Address, one Parked) {
 	l := s.byTime.lists[a]
@@ -123,8 +120,8 @@ func (s *Service) wakeBehind(ref Ref) {
 
 // Message is a message without a delay that is parked as a timer is.
 type Message struct {
-	Sender     uint64 // a hash
-	Time, Cost int64
+	Sender uint64 // a hash
+	Time   int64
 }
 
 // The row of a Message is that of a timer. All such rows have

@@ -3,6 +3,7 @@ package timers
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 
@@ -72,6 +73,35 @@ func (s *Service) FiredUpTo(lane int) int64 {
 	default:
 		return min(upTo, max(l.upTo.Millis, l.first.FireAt))
 	}
+}
+
+// EarliestDue returns the date of the first timer or held message that waits in the order of arrival,
+// or a later one of a timer that is not due. The timers of a worker's outage count as due at its end.
+// It asks for the parked timers by their functions, and for the held ones by their lanes. A lane is
+// notified if it holds a timer for another id. EarliestDue visits all addresses with parked timers.
+func (s *Service) EarliestDue(parked func(protocol.TypeName) bool, held func(lane int, notified bool) bool) (int64, error) {
+	date, err := s.earliestUnfired(parked, func(l *heldLane) bool { return held(l.lane, l.notified) })
+	return max(date, s.barriers.since), err
+}
+
+func (s *Service) earliestUnfired(parked func(protocol.TypeName) bool, held func(*heldLane) bool) (int64, error) {
+	earliest := s.upcoming.first().FireAt
+	for a, l := range s.byCount.lists {
+		if parked(a.Type) {
+			earliest = min(earliest, l.timers[0].FireAt)
+		}
+	}
+	for _, l := range s.held {
+		if !held(l) {
+			continue
+		}
+		date, err := s.nextOf(l)
+		if err != nil {
+			return 0, fmt.Errorf("partition %d: delayed message: %w", s.rows.Partition, err)
+		}
+		earliest = min(earliest, date)
+	}
+	return earliest, nil
 }
 
 // EarliestParked returns the earliest time among the parked timers of an address, or math.MaxInt64.

@@ -66,7 +66,7 @@ func (r *Report) leaveOut(kinds map[task.RowKind]int64, partitions int64) {
 			r.LeftOut = append(r.LeftOut, LeftOut{Kind: d.Kind, Count: n, What: d.What, Loss: d.Loss})
 		}
 	}
-	r.Inputs = kinds[task.RowPending] + kinds[task.RowWebAnswer]
+	r.Inputs = kinds[task.RowPending] + kinds[task.RowHeldMessage] + kinds[task.RowWebAnswer]
 	r.Delayed = kinds[task.RowTimer] + kinds[task.RowWebDelayedAnswer]
 	r.Undelivered = kinds[task.RowOutbox] + kinds[task.RowHTTPRequest]
 }

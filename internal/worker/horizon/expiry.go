@@ -25,8 +25,9 @@ func (o *arrivalOrder) watchExpiry(latest time.Time) (again time.Time) {
 	for number, l := range o.horizons {
 		l.expires = false
 		o.prover.complete(&l.series)
+		l.upTo = o.onwardUpTo(l)
 		for i := 0; i < len(o.tasks) && l.proven != nil; i++ {
-			o.tasks[i].Ordering.Settle(number, o.millisOf(l.proven, now))
+			o.tasks[i].Ordering.Settle(number, min(o.millisOf(l.proven, now), l.upTo))
 		}
 	}
 	for i := 0; i < len(o.tasks) && expired; i++ {
