@@ -1,6 +1,8 @@
 package task
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
@@ -98,7 +100,7 @@ func (qs *Queues) decideRows(now time.Time) {
 		}
 	}
 	clear(qs.needRows)
-	for q := range qs.beforeHeld {
+	for _, q := range slices.SortedFunc(maps.Keys(qs.beforeHeld), (*Queue).compare) { // so that a run can be repeated
 		qs.rowsUpTo(q, q.memory())
 	}
 	qs.beforeHeld = nil
