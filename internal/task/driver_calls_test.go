@@ -101,7 +101,7 @@ func (d *driver) anyRead() mapstate.Read {
 }
 
 func (d *driver) effects(c *Call) *Effects {
-	e := &Effects{Requests: d.oneIn(10)}
+	e := &Effects{}
 	if c.Target != loneAddress && d.oneIn(2) {
 		d.useMap(c, e)
 	}
@@ -179,7 +179,6 @@ func (d *driver) fail(c *Call) {
 	d.note("fail", c.Target, how)
 	switch how {
 	case 0:
-		c.StopCounting()
 		c.Return()
 	case 1:
 		if !c.Halve() {
@@ -194,7 +193,6 @@ func (d *driver) fail(c *Call) {
 		c.SetAside()
 		d.task.Queues.Recall(c.Target)
 	default:
-		c.CountFailure(time.UnixMilli(0), d.clock())
 		c.Failed(time.UnixMilli(d.now + int64(d.below(400))))
 	}
 }

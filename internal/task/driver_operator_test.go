@@ -78,7 +78,7 @@ func (d *driver) await() {
 	case d.oneIn(2):
 		d.awaited.GiveUp()
 	default:
-		d.note(d.awaited.LeaveOutTroubled(d.clock(), func(protocol.TypeName) bool { return false }))
+		d.note(d.awaited.Holder())
 	}
 }
 

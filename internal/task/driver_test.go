@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -114,7 +115,7 @@ func (d *driver) restore() {
 		timers: timers.Limits{InMemory: 2, Parked: 2 + int(d.seed%25), Indexed: 2 + int(d.seed%11), Skipped: 3, Backlog: 2},
 		states: states.Limits{Swept: 3, SweptEntries: 2},
 
-		besideBytes: 800, searchedForOwn: 3, restored: 2, restoredBytes: 1000,
+		searchedForOwn: 3, restored: 2, restoredBytes: 1000,
 		messages: 3, kept: 1, addresses: 1,
 	}
 	d.task = New(Config{
@@ -132,7 +133,17 @@ func (d *driver) restore() {
 		d.task.AddSource(s)
 	}
 	d.gate.task = d.task
+	d.attach()
+}
+
+// attach also finds the held messages and raises the barriers, as a worker's gate does.
+func (d *driver) attach() {
 	d.check(d.gate.attach())
+	d.check(d.task.Timers.CountHeld(d.now))
+	if d.gate.mode == inArrivalMode {
+		indirect := [][]bool{nil, {false, true}, {true, true}}[d.seed/3%3]
+		d.check(d.task.Ordering.UseBarriers(indirect, func(string) bool { return true }, d.now))
+	}
 }
 
 func (d *driver) onReady(q *Queue) {
@@ -171,10 +182,10 @@ func (d *driver) disturb() {
 // overflows first.
 func (d *driver) reload() {
 	for d.buffered() > 1 {
-		d.task.Ordering.ByTime.Overflow(d.now)
+		d.task.Ordering.ByTime.Overflow()
 	}
 	d.awaited = NewAwaited()
-	d.check(d.gate.attach())
+	d.attach()
 	if d.gate.mode == inTimeMode {
 		d.task.Ordering.ByTime.ReleaseUnsorted(func(protocol.Envelope) bool { return false }, d.now)
 	}
@@ -195,14 +206,18 @@ func (d *driver) wait() {
 	d.task.Queues.Resume(d.now, 1+d.below(3))
 }
 
-func (d *driver) fire() { must(d.gate.fire(d.now, 1+d.below(6))) }
+func (d *driver) fire() {
+	must(d.gate.fire(d.now, 1+d.below(6)))
+	if d.gate.mode == inArrivalMode {
+		d.check(d.task.Ordering.WatchBarriers(d.now))
+	}
+}
 
 func (d *driver) prove() {
 	lane, upTo, returned := d.below(2), d.now, int64(NoCycle)
 	if d.gate.mode == inTimeMode && !d.ending {
 		upTo = min(d.stamps[0], d.stamps[1])
-		// Addresses in trouble use up the patience in any order, so only one gets any.
-		earliest := d.task.Ordering.ByTime.Earliest(lane, d.clock(), func(fn protocol.TypeName) bool { return fn != loneAddress.Type })
+		earliest := d.task.Ordering.ByTime.Earliest(lane, d.clock())
 		if d.seed%5 < 2 {
 			returned = min(upTo-300, earliest)
 		}
@@ -320,7 +335,7 @@ func (d *driver) relieve() {
 	case n == 3 && len(d.ready) > 0:
 		d.task.Queues.Keep(d.ready[0])
 	case n == 4 && d.buffered() > 0:
-		d.task.Ordering.ByTime.Overflow(d.now)
+		d.task.Ordering.ByTime.Overflow()
 	default:
 		d.note("spill", d.task.Queues.SpillOldest(500, nil))
 	}
@@ -362,5 +377,5 @@ func (d *driver) isEmpty() bool {
 	for _, kind := range []byte{state.KindPending, state.KindTimer, state.KindToken} {
 		left += len(d.store.disk.kind(kind))
 	}
-	return left == 0 && d.held == 0
+	return left == 0 && d.held == 0 && !d.task.Timers.HasHeldMessages() && d.task.Timers.FirstBarrier() == math.MaxInt64
 }

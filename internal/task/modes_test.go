@@ -37,10 +37,10 @@ func (g *testGate) attach() error {
 		return err
 	}
 	return g.task.Ordering.OrderByTime(TimeConfig{
-		Overflowed: func() { g.printf("overflowed") },
-		Late:       func(l Late) { g.printf("a message of %d to %s is late by %d", l.Time, addressText(l.To), l.By) },
-		Has:        func(string) bool { return true },
-		Patience:   &Patience{},
+		Late:     func(l Late) { g.printf("a message of %d to %s is late by %d", l.Time, addressText(l.To), l.By) },
+		Has:      func(string) bool { return true },
+		TimedOut: func(_, _ protocol.TypeName) bool { return false },
+		Answered: &Answered{},
 	})
 }
 

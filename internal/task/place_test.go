@@ -15,8 +15,8 @@ import (
 // orderedWorld is a task that goes by time, and the address f/a in it. Its present is at 1,000 s.
 type orderedWorld struct {
 	*mapWorld
-	to             protocol.Address
-	late, overflow int
+	to   protocol.Address
+	late int
 }
 
 func newOrderedWorld(t *testing.T, seed uint64) *orderedWorld {
@@ -29,7 +29,7 @@ func newOrderedWorld(t *testing.T, seed uint64) *orderedWorld {
 func (w *orderedWorld) restart() {
 	w.crash()
 	w.check(w.task.Ordering.UseGate(&w.gate, 2))
-	w.check(w.task.Ordering.OrderByTime(TimeConfig{Overflowed: func() { w.overflow++ }, Late: func(Late) { w.late++ }, Patience: &Patience{}}))
+	w.check(w.task.Ordering.OrderByTime(TimeConfig{Late: func(Late) { w.late++ }}))
 	w.task.Ordering.ByTime.Returned(0, NoCycle)
 }
 
@@ -112,7 +112,7 @@ func TestASendersOrderHoldsInLongQueuesWhateverTheTimes(t *testing.T) {
 			}
 		}
 		for range 60 {
-			w.task.limits.besideBytes, w.task.limits.messages = 20_000<<(10*(seed%2)), 300
+			w.task.limits.messages = 300
 			switch w.random.IntN(6) {
 			case 0:
 				w.commit()
@@ -137,7 +137,7 @@ func TestASendersOrderHoldsInLongQueuesWhateverTheTimes(t *testing.T) {
 		if !slices.IsSorted(got) || len(got) != len(mailbox) || len(slices.Compact(got)) != len(mailbox) {
 			t.Errorf("seed %d: %d of %d messages have come, or a sender's are out of order", seed, len(got), len(mailbox))
 		}
-		if w.task.Ordering.ByTime.besideBytes != 0 || w.task.Queues.BacklogOf(w.to.Type) != 0 || len(w.kind(state.KindTimer))+len(w.kind(state.KindToken)) > 0 {
+		if len(w.task.Ordering.ByTime.beside) != 0 || w.task.Queues.BacklogOf(w.to.Type) != 0 || len(w.kind(state.KindTimer))+len(w.kind(state.KindToken)) > 0 {
 			t.Errorf("seed %d: rows or counts are left", seed)
 		}
 	}
@@ -175,8 +175,8 @@ func TestTimersBeyondTheLimitStayHeldForTheirCycle(t *testing.T) {
 		for _, to := range ids {
 			got = append(got, w.call(to, Effects{})...)
 		}
-		if !slices.Equal(got, []string{fmt.Sprint(i)}) || w.overflow > 0 {
-			t.Fatalf("at timer %d, %v have fired, and %d have overflowed", i, got, w.overflow)
+		if !slices.Equal(got, []string{fmt.Sprint(i)}) {
+			t.Fatalf("at timer %d, %v have fired", i, got)
 		}
 	}
 }
@@ -238,24 +238,20 @@ func TestALoopThatWasLiveKeepsItsPlaceAfterAnOutage(t *testing.T) {
 	}
 }
 
-func TestAFailingAddressHoldsTheWatermarkOfABacklogForAWhile(t *testing.T) {
-	w := newOrderedWorld(t, 0)
-	holdsAfter := func(d time.Duration) bool {
-		w.now = w.now.Add(d)
-		return w.task.Ordering.ByTime.Earliest(0, w.now, func(protocol.TypeName) bool { return false }) == 1000
-	}
-	fail := func(id string) {
-		w.to.ID = id
+func TestAFailingAddressHoldsTheWatermarkUpToAStatedBound(t *testing.T) {
+	for bound, want := range map[time.Duration]string{0: "[true true true true]", time.Minute: "[true true false false]"} {
+		w := newOrderedWorld(t, 0)
+		w.task.Ordering.ByTime.Bound = bound
 		w.send("g/x", 1, "poison")
-		w.next(w.to).Failed(w.now.Add(time.Hour))
-	}
-	fail("first")
-	got := []bool{holdsAfter(0), holdsAfter(4 * time.Second), holdsAfter(time.Second)}
-	fail("soon after")
-	got = append(got, holdsAfter(0), holdsAfter(time.Minute))
-	fail("much later")
-	if all := fmt.Sprint(got, holdsAfter(0)); all != "[true true false false false] true" {
-		t.Errorf("the watermark is held: %s", all)
+		w.next(w.to).Failed(w.now.Add(100 * time.Hour))
+		var holds []bool
+		for _, d := range []time.Duration{0, time.Minute, time.Second, 24 * time.Hour} {
+			w.now = w.now.Add(d)
+			holds = append(holds, w.task.Ordering.ByTime.Earliest(0, w.now) == 1000)
+		}
+		if fmt.Sprint(holds) != want {
+			t.Errorf("with the bound %v the watermark is held: %v, want %s", bound, holds, want)
+		}
 	}
 }
 

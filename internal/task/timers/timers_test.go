@@ -34,14 +34,19 @@ func TestAnEarlierMessageCancelsAParkedTimer(t *testing.T) {
 	equal(t, "anything is left", len(w.store.Rows) > 0 || w.CountsMessages() || w.IsAhead(self, 0, w.now), false)
 }
 
-func TestMessagesBeyondTheLimitOfParkedOnesFireInTheirOrder(t *testing.T) {
+func TestTimersBeyondTheLimitOfParkedOnesStayHeld(t *testing.T) {
 	w := newWorld()
 	w.unfinished, w.limits.Parked = 1, 2
 	w.set(self, 1, "1")
 	w.set(self, 2, "2")
 	w.fires(t)
 	w.set(self, 3, "3")
-	w.fires(t, 1, 2, 3)
+	w.fires(t)
+	equal(t, "a timer is held", w.Holds(), true)
+	w.finish(0)
+	w.fires(t, 1, 2)
+	w.finish(0)
+	w.fires(t, 3)
 }
 
 func TestLateTimersThatMayForgetFireApartUnlessTheyAreMany(t *testing.T) {
@@ -84,7 +89,8 @@ func TestTimersThatWaitForACycleTakeHalfOfTheRoom(t *testing.T) {
 	equal(t, "the oldest date", must(w.OldestDue(w.now)), 10)
 	w.progress.Returned = 40
 	w.fires(t)
-	equal(t, "there is room, or a held timer", w.CanPark() || w.Holds(), false)
+	equal(t, "parked timers", len(w.ParkedAt(self)), 4)
+	equal(t, "a timer is held", w.Holds(), false)
 	w.Cancel(self.ID, "10")
 	equal(t, "wake-ups", w.woken, 1)
 	equal(t, "timers that are left", w.Unpark(w.ParkedAt(self)[0]), 3)
