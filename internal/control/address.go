@@ -19,6 +19,9 @@ const (
 	StatusPaused  Status = "paused"  // an operator has paused it
 )
 
+// MostHeldCounted is where the count of an address's held messages ends, because it reads their rows.
+const MostHeldCounted = 10_000
+
 // Address describes one address.
 type Address struct {
 	Function      string     `json:"function" doc:"namespace/name"`
@@ -26,6 +29,7 @@ type Address struct {
 	Partition     int32      `json:"partition"`
 	Status        Status     `json:"status" enum:"idle,waiting,calling,failing,paused"`
 	WaitingInputs int        `json:"waitingInputs" doc:"Inputs that are not done, those in the call included"`
+	HeldMessages  int        `json:"heldMessages,omitempty" doc:"Further messages, which wait on disk behind a timer, an expiry or the watermark. The count ends at 10,000, and lists leave it out"`
 	CallBegan     *time.Time `json:"callBegan,omitempty" doc:"When the call in flight began"`
 	Failure       *Failure   `json:"failure,omitempty" doc:"Why the last attempt failed"`
 	NextTry       *time.Time `json:"nextTry,omitempty" doc:"When the address is called again"`

@@ -50,6 +50,8 @@ type Worker interface {
 
 	// Hindrances lists what keeps this worker from its work.
 	Hindrances(ctx context.Context) ([]Hindrance, error)
+	// Holdups lists what has waited for earlier messages on this worker, and its addresses that may be the cause.
+	Holdups(ctx context.Context) (Holdups, error)
 	// Notes lists what operators should know of this worker's results and speed.
 	Notes(ctx context.Context) ([]Note, error)
 	// Backlog tells what waits beside the inputs of functions.

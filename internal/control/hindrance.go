@@ -18,7 +18,7 @@ const (
 	HindranceRetrying        = "retrying"         // the worker fails at something again and again
 	HindranceClientsWait     = "clients-wait"     // web clients wait long for their answers
 	HindranceClientsFail     = "clients-fail"     // the worker refuses or fails requests of web clients
-	HindranceTimersWait      = "timers-wait"      // delayed messages are due, and wait for earlier records
+	HindranceTimersWait      = "timers-wait"      // timers, expiry or sorted records wait for earlier messages
 	HindranceTimersOvertake  = "timers-overtake"  // delayed messages no longer wait for some records
 	HindranceLargeState      = "large-state"      // a state is near the size at which its address fails
 	HindranceTableLoads      = "table-loads"      // other topics wait for a topic with first: true
@@ -34,4 +34,5 @@ type Hindrance struct {
 	Since  *time.Time `json:"since,omitempty" doc:"When it began, if it is known"`
 	Until  *time.Time `json:"until,omitempty" doc:"When Kafka ends it at the latest, if it is known"`
 	Advice string     `json:"advice" doc:"What to do about it"`
+	Awaits []string   `json:"awaits,omitempty" doc:"Of timers-wait: the functions whose addresses may be the cause"`
 }

@@ -90,6 +90,7 @@ type Function struct {
 	Function         string     `json:"function" doc:"namespace/name"`
 	Endpoint         string     `json:"endpoint,omitempty" doc:"Pattern of the endpoint that serves it; absent if none does"`
 	WaitingInputs    int        `json:"waitingInputs" doc:"Inputs that are not done, those in calls included"`
+	HeldMessages     int        `json:"heldMessages,omitempty" doc:"Further messages, which wait on disk behind a timer, an expiry or the watermark"`
 	WaitingAddresses int        `json:"waitingAddresses" doc:"Addresses that have such inputs"`
 	FailingAddresses int        `json:"failingAddresses" doc:"Addresses whose last attempt failed"`
 	CallsInFlight    int        `json:"callsInFlight"`

@@ -9,6 +9,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/histogram"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/dispatch"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/failures"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/horizon"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/lifecycle"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/outbox"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/partitions"
@@ -174,6 +175,7 @@ type gauges struct {
 	outbox     *outbox.Partitions
 	trials     *trials.Trials
 	ends       *probes.Ends
+	gate       *horizon.Gate
 }
 
 // measure sets the gauges that would be too expensive to update in every step of the loop.
@@ -193,6 +195,7 @@ func (g *gauges) measure() {
 	m.backlogs(g.partitions, g.dispatcher, g.state.Now())
 	m.windows(g.partitions)
 	g.lags.measure(g.partitions, g.ends.Known())
+	m.holdups.measure(g.gate.Holdups(), g.state.Now())
 	g.trials.Measure()
 	ready, limits := map[string]int{}, map[string]int{} // summed over the functions of each endpoint
 	for _, e := range g.dispatcher.Endpoints() {

@@ -162,3 +162,33 @@ tests:
         exp_samples:
           - {labels: '{alertname="StatefunWorkflowRunsFail", function="shop/first"}', value: 1}
           - {labels: '{alertname="StatefunWorkflowRunsFail", function="shop/again"}', value: 1}
+
+  - name: an address on one worker holds timers on two others, and a second one holds nothing
+    interval: 1m
+    input_series:
+      - {series: 'statefun_function_holding_seconds{job="shop", instance="a", function="shop/pay"}', values: '_x5 8+60x4 stale'}
+      - {series: 'statefun_function_holding_seconds{job="shop", instance="a", function="shop/mail"}', values: '8+60x20'}
+      - {series: 'statefun_function_awaited_seconds{job="shop", instance="b", function="shop/pay"}', values: '_x5 8+60x4 stale'}
+      - {series: 'statefun_function_awaited_seconds{job="shop", instance="c", function="shop/pay"}', values: '_x5 8+60x15'}
+      - {series: 'statefun_function_awaited_seconds{job="shop", instance="c", function="shop/stock"}', values: '_x5 8+60x15'}
+      - {series: 'statefun_timers_waiting_seconds{job="shop", instance="c"}', values: '0x4 8+60x15'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: StatefunAddressHoldsOthers, exp_alerts: []}
+      - eval_time: 5m # the first evaluation that sees both series
+        alertname: StatefunAddressHoldsOthers
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, function: shop/pay}
+            exp_annotations:
+              summary: 'shop: an address of shop/pay holds others'
+              description: 'Timers, expiry or records of shop wait for an address of shop/pay. The command statefun-kafka status names it. The wait ends with a fix, skip, resume, onFailure or times_out.'
+              runbook_url: 'docs/operate/monitor.md#an-address-holds-others'
+      - {eval_time: 9m, alertname: StatefunTimersWait, exp_alerts: []}
+      - {eval_time: 10m, alertname: StatefunAddressHoldsOthers, exp_alerts: []}
+      - eval_time: 11m # the address has gone on, and the timers of one worker have not
+        alertname: StatefunTimersWait
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop}
+            exp_annotations:
+              summary: 'shop: timers have waited for 6m 8s'
+              description: 'Due timers of shop wait for earlier records, without a limit unless the module states timersWait. The command statefun-kafka status names the topic.'
+              runbook_url: 'docs/operate/troubleshooting.md#the-backlog-grows'

@@ -69,8 +69,34 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.job }}: {{ $labels.function }} has failed for {{ $value | humanizeDuration }}'
-          description: 'An address of the function {{ $labels.function }} of {{ $labels.job }} has failed for {{ $value | humanizeDuration }}. Its inputs wait and are tried again; other addresses are not held up.'
+          description: 'An address of the function {{ $labels.function }} of {{ $labels.job }} has failed for {{ $value | humanizeDuration }}. Its inputs wait and are tried again. The command status shows whether it holds others.'
           runbook_url: docs/operate/troubleshooting.md#a-message-fails
+      - alert: StatefunAddressHoldsOthers
+        # The address and what waits for it may be on different workers. Both series begin after 8 s, so the rule needs no "for".
+        expr: |
+          max by (namespace, job, function) (statefun_function_holding_seconds)
+            and max by (namespace, job, function) (statefun_function_awaited_seconds)
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.job }}: an address of {{ $labels.function }} holds others'
+          description: 'Timers, expiry or records of {{ $labels.job }} wait for an address of {{ $labels.function }}. The command statefun-kafka status names it. The wait ends with a fix, skip, resume, onFailure or times_out.'
+          runbook_url: docs/operate/monitor.md#an-address-holds-others
+      - alert: StatefunTimersWait
+        # For the waits that no address explains, as for a partition that cannot be read.
+        expr: |
+          max by (namespace, job) (statefun_timers_waiting_seconds) > 60
+            unless on (namespace, job) (
+              max by (namespace, job, function) (statefun_function_holding_seconds)
+                and max by (namespace, job, function) (statefun_function_awaited_seconds)
+            )
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.job }}: timers have waited for {{ $value | humanizeDuration }}'
+          description: 'Due timers of {{ $labels.job }} wait for earlier records, without a limit unless the module states timersWait. The command statefun-kafka status names the topic.'
+          runbook_url: docs/operate/troubleshooting.md#the-backlog-grows
       - alert: StatefunInputsWait
         expr: |
           max by (namespace, job, function) (statefun_function_oldest_input_seconds) > 600

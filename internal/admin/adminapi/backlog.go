@@ -14,8 +14,9 @@ import (
 
 // Backlog is the answer of /backlog. All its numbers are of the whole application.
 type Backlog struct {
-	Total              int64             `json:"total" doc:"Inputs that wait, and records that no worker has read yet"`
+	Total              int64             `json:"total" doc:"Inputs that wait, held messages, and records that no worker has read yet"`
 	WaitingInputs      int               `json:"waitingInputs" doc:"Inputs that workers have read and that are not done"`
+	HeldMessages       int               `json:"heldMessages" doc:"Messages that wait on disk behind a timer, an expiry or the watermark"`
 	UnreadRecords      int64             `json:"unreadRecords" doc:"Records that wait in topics"`
 	OldestInput        *time.Time        `json:"oldestInput,omitempty" doc:"When the oldest input that waits arrived"`
 	OldestInputSeconds float64           `json:"oldestInputSeconds" doc:"How long it has waited; 0 if none waits"`
@@ -77,6 +78,7 @@ type FunctionBacklog struct {
 	Function      string     `json:"function" doc:"namespace/name"`
 	WaitingInputs int        `json:"waitingInputs"`
 	OldestInput   *time.Time `json:"oldestInput,omitempty"`
+	HeldMessages  int        `json:"heldMessages,omitempty"`
 }
 
 // BacklogInput are the parameters of /backlog.
@@ -109,17 +111,18 @@ func (s *Server) backlog(ctx context.Context, in *BacklogInput) (*body[Backlog],
 			answer.addEgress(e)
 		}
 		for _, f := range p.list.Functions {
-			all = append(all, control.Function{Function: f.Function, WaitingInputs: f.WaitingInputs, OldestInput: f.OldestInput})
+			all = append(all, control.Function{Function: f.Function, WaitingInputs: f.WaitingInputs, OldestInput: f.OldestInput, HeldMessages: f.HeldMessages})
 		}
 	}
 	for _, f := range mergeFunctions(all) {
 		answer.WaitingInputs += f.WaitingInputs
+		answer.HeldMessages += f.HeldMessages
 		answer.OldestInput = earlier(answer.OldestInput, f.OldestInput)
-		answer.Functions = append(answer.Functions, FunctionBacklog{f.Function, f.WaitingInputs, f.OldestInput})
+		answer.Functions = append(answer.Functions, FunctionBacklog{f.Function, f.WaitingInputs, f.OldestInput, f.HeldMessages})
 	}
 	slices.Sort(answer.LoadingTables)
 	answer.LoadingTables = slices.Compact(answer.LoadingTables)
-	answer.Total = int64(answer.WaitingInputs) + answer.UnreadRecords
+	answer.Total = int64(answer.WaitingInputs+answer.HeldMessages) + answer.UnreadRecords
 	if answer.OldestInput != nil {
 		answer.OldestInputSeconds = max(0, time.Since(*answer.OldestInput).Seconds())
 	}
@@ -133,7 +136,7 @@ func (s *Server) ownBacklog(ctx context.Context) (own Backlog, err error) {
 		return own, err
 	}
 	for _, f := range functions {
-		own.Functions = append(own.Functions, FunctionBacklog{f.Function, f.WaitingInputs, f.OldestInput})
+		own.Functions = append(own.Functions, FunctionBacklog{f.Function, f.WaitingInputs, f.OldestInput, f.HeldMessages})
 	}
 	waiting, err := s.worker.Backlog(ctx)
 	if err != nil {

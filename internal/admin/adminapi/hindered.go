@@ -19,9 +19,10 @@ func (s *Server) hindrances(ctx context.Context) (all WorkerList, missing []Miss
 	return all, missing, err
 }
 
-// addFindings adds the hindrances and the notes of one worker. A cycle that slows several is named once.
+// addFindings adds the hindrances, holdups and notes of one worker. A cycle that slows several is named once.
 func (l *WorkerList) addFindings(one *WorkerList) {
 	l.Hindrances = append(l.Hindrances, one.Hindrances...)
+	l.Holdups.Waits, l.Holdups.Holders = append(l.Holdups.Waits, one.Holdups.Waits...), append(l.Holdups.Holders, one.Holdups.Holders...)
 	for _, note := range one.Notes {
 		if !slices.ContainsFunc(l.Notes, func(other control.Note) bool { return other.What == note.What }) {
 			l.Notes = append(l.Notes, note)

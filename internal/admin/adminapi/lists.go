@@ -19,6 +19,7 @@ type WorkerList struct {
 	// Hindrances are those of all workers that answer, also of one that the group does not take.
 	Hindrances []control.Hindrance `json:"hindrances,omitempty" doc:"Problems that workers have found by themselves; absent if there are none"`
 	Notes      []control.Note      `json:"notes,omitempty" doc:"The notes of the workers; absent if there are none"`
+	Holdups    control.Holdups     `json:"holdups,omitzero" required:"false" doc:"Long waits for earlier messages, and the addresses that may cause them; /status joins both"`
 }
 
 // PartitionList is the answer of /partitions.
@@ -148,6 +149,9 @@ func (s *Server) itself(ctx context.Context) (own WorkerList, err error) {
 	if err == nil {
 		own.Notes, err = s.worker.Notes(ctx)
 	}
+	if err == nil {
+		own.Holdups, err = s.worker.Holdups(ctx)
+	}
 	if err != nil {
 		return own, err
 	}
@@ -222,6 +226,7 @@ func mergeFunctions(all []control.Function) []control.Function {
 		m := &merged[i]
 		m.Endpoint = cmp.Or(m.Endpoint, f.Endpoint)
 		m.WaitingInputs += f.WaitingInputs
+		m.HeldMessages += f.HeldMessages
 		m.WaitingAddresses += f.WaitingAddresses
 		m.FailingAddresses += f.FailingAddresses
 		m.WaitsAt = slices.Concat(m.WaitsAt, f.WaitsAt)

@@ -33,6 +33,7 @@ type Trouble struct {
 	Why      string      `json:"why,omitempty" doc:"The last error"`
 	Since    *time.Time  `json:"since,omitempty" doc:"When it began, if it is known"`
 	Function string      `json:"function,omitempty" doc:"Function that has the trouble, namespace/name, or pattern of an endpoint"`
+	Address  string      `json:"address,omitempty" doc:"Of timers-wait: the address that holds others, namespace/name/id"`
 	Egress   string      `json:"egress,omitempty" doc:"HTTP egress whose service has the trouble"`
 	Advice   string      `json:"advice" doc:"What to do about it"`
 }
@@ -69,6 +70,7 @@ const (
 	TroubleNotReady        TroubleKind = control.HindranceNotReady        // a worker cannot join the group, take over partitions or commit
 	TroubleOpenTransaction TroubleKind = control.HindranceOpenTransaction // a producer keeps records of an ingress topic from the workers
 	TroubleRecording       TroubleKind = control.HindranceRecording       // calls are not recorded, although the module asks for it
+	TroubleTimersWait      TroubleKind = control.HindranceTimersWait      // timers, expiry or sorted records wait for earlier messages
 )
 
 const (
@@ -103,6 +105,7 @@ type findings struct {
 	paused      *body[AddressList]
 	failedRuns  *body[FailedRunList]
 	hindrances  []control.Hindrance
+	holdups     control.Holdups
 	notes       []control.Note
 	unasked     []Missing // for hindrances
 	letters     LetterList
@@ -150,7 +153,7 @@ func (s *Server) look(ctx context.Context) (found *findings, err error) {
 		func() (err error) { found.functions, err = s.functions(ctx, nil); return },
 		func() error {
 			told, unasked, err := s.hindrances(ctx)
-			found.hindrances, found.notes, found.unasked = told.Hindrances, told.Notes, unasked
+			found.hindrances, found.holdups, found.notes, found.unasked = told.Hindrances, told.Holdups, told.Notes, unasked
 			found.tooOld = OldWorkerTroubles(s.version, told.Workers...)
 			return err
 		},

@@ -14,7 +14,8 @@ import (
 
 // troubles says what is wrong, by what the workers tell. What may be the cause of the rest comes first.
 func (f *findings) troubles() []Trouble {
-	causes, effects := hindranceTroubles(f.hindrances)
+	holders, hindrances := f.holderTroubles()
+	causes, effects := hindranceTroubles(hindrances)
 	list := append([]Trouble{}, f.tooOld...)
 	list = append(list, causes...)
 	list = append(list, missingTroubles(slices.Concat(f.partitions.Body.Missing, f.modules.Body.Missing, f.endpoints.Body.Missing, f.services.Body.Missing,
@@ -39,7 +40,7 @@ func (f *findings) troubles() []Trouble {
 			Advice: "Resume them when the cause is gone",
 		})
 	}
-	list = append(list, effects...)
+	list = append(append(list, holders...), effects...)
 	return append(list, f.letterTroubles()...)
 }
 

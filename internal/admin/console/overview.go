@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/history"
@@ -74,6 +75,9 @@ func kindsOf(points []history.Point) (kinds []kind) {
 
 // troubleLink leads to the page that helps with a trouble, and says what is there.
 func troubleLink(t *adminapi.Trouble) link {
+	if id, is := strings.CutPrefix(t.Address, t.Function+"/"); is {
+		return link{addressPath(t.Function, id), "The address"}
+	}
 	of := url.Values{"function": {t.Function}}
 	switch t.Kind {
 	case adminapi.TroubleFailing:

@@ -27,6 +27,7 @@ var functions = template.FuncMap{
 	"value": shownValue, "novalue": func() control.Value { return control.Value{} }, "base64": base64.StdEncoding.EncodeToString, "lossy": lossy,
 	// parts of pages, and ways to others
 	"part": part, "fields": fields, "nav": nav, "troubleLink": troubleLink, "mapPath": mapPath,
+	"countEnded":  func(held int) bool { return held >= control.MostHeldCounted },
 	"addressPath": addressPath, "functionPath": functionPath, "operationPath": operationPath, "senderPath": senderPath, "servicePath": servicePath,
 }
 

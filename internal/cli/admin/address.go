@@ -145,6 +145,13 @@ func (s *session) printAddress(at protocol.Address, a *addressDetails) error {
 	if err := s.printInputs(a.Inputs); err != nil {
 		return err
 	}
+	if a.HeldMessages > 0 {
+		held := strconv.Itoa(a.HeldMessages)
+		if a.HeldMessages >= control.MostHeldCounted {
+			held += " or more"
+		}
+		fmt.Fprintf(s.Out, "\nheld messages: %s; %s shows what they wait for\n", held, s.nextCommand("status"))
+	}
 	more := ""
 	if a.MoreTimers {
 		more = " and more"

@@ -38,9 +38,13 @@ sinks and other clusters, and web clients that wait for their answers.`,
 func (s *session) printBacklog(b *adminapi.Backlog) error {
 	fmt.Fprintln(s.Out, backlogText(b))
 	t := cli.NewTable("FUNCTION", "WAITING", "OLDEST")
+	held := cli.NewTable("FUNCTION", "HELD")
 	for _, f := range b.Functions {
 		if f.WaitingInputs > 0 {
 			t.Add(wording.ShellWord(f.Function), cli.BlankIfZero(f.WaitingInputs), since(f.OldestInput))
+		}
+		if f.HeldMessages > 0 {
+			held.Add(wording.ShellWord(f.Function), cli.BlankIfZero(f.HeldMessages))
 		}
 	}
 	egresses := cli.NewTable("EGRESS", "WAITING", "OLDEST", "")
@@ -51,7 +55,7 @@ func (s *session) printBacklog(b *adminapi.Backlog) error {
 		}
 		egresses.Add(wording.ShellWord(e.Egress), cli.BlankIfZero(e.Waiting), since(e.Oldest), note)
 	}
-	for _, one := range []*cli.Table{t, egresses} {
+	for _, one := range []*cli.Table{t, held, egresses} {
 		if len(one.Rows) == 0 {
 			continue
 		}
@@ -70,6 +74,9 @@ func backlogText(b *adminapi.Backlog) string {
 	text := waitingText(int(b.Total))
 	if b.UnreadRecords > 0 {
 		text += fmt.Sprintf(", %d of them not read yet", b.UnreadRecords)
+	}
+	if b.HeldMessages > 0 {
+		text += "; they include " + cli.Count(b.HeldMessages, "held message")
 	}
 	if b.OldestInput != nil {
 		text += "; the oldest has waited for " + since(b.OldestInput)

@@ -142,6 +142,10 @@ func (s *session) nextStep(t *adminapi.Trouble) string {
 		return list
 	case adminapi.TroubleServiceDown, adminapi.TroubleServicePaused, adminapi.TroubleRequestsWait:
 		return t.Advice + ". To list the requests: " + s.nextCommand("requests", "--egress", t.Egress)
+	case adminapi.TroubleTimersWait:
+		if t.Address != "" && s.adminURL != "" && strings.Contains(t.Advice, ": statefun-kafka ") { // The command ends the advice.
+			return t.Advice + " --admin " + wording.ShellWord(s.adminURL)
+		}
 	case adminapi.TroubleFunctionPaused:
 		return s.nextCommand("resume", "--function", t.Function)
 	case adminapi.TroubleAddressPaused:

@@ -1,43 +1,22 @@
 package horizon
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
-	"github.com/statefun-kafka/statefun-kafka/internal/wording"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
-// This file tells operators what timers and records wait for, and what ends the wait.
+// This file tells operators which topics and functions timers and records wait for. Status replaces such a
+// report if it finds the address that is to blame (holdups.go).
 
 // Hindrances tells operators of topics and timers that have waited for long, and of timers that no longer wait.
 func (g *Gate) Hindrances(worker string) (list []control.Hindrance) {
 	list = append(g.tables.hindrances(), g.timed.watermarkHindrances(worker)...)
-	for _, l := range g.arrival.horizons {
-		waited, behind := l.waited(g.now), g.prover.awaitedBy(&l.series)
-		if waited < min(control.LongWait, g.wait/2) || waited == 0 || len(behind) == 0 {
-			continue
-		}
-		if l.failure != nil {
-			list = append(list, unknownOffsets("timers on worker "+worker, behind, l.failure, g.now.Add(-waited)))
-			continue
-		}
-		awaited, until := "records in "+name(behind), "records are read"
-		if fn := l.awaitedFunction(); fn.Name != "" {
-			awaited, until = "messages of "+fn.String(), "are processed, or at once if their function names it in "+g.adviser.timesOutKey(fn)
-		}
-		if l.through != nil && l.awaitedFunction().Name == "" {
-			until = "records are processed"
-		}
-		list = append(list, control.Hindrance{
-			Kind: control.HindranceTimersWait, What: fmt.Sprintf("timers on worker %s wait for earlier %s", worker, awaited),
-			Why: g.arrival.whyHeld(l), Since: new(g.now.Add(-waited)), Advice: "They fire when these " + until + "; statefun-kafka backlog shows what waits",
-		})
-	}
+	list = append(list, g.arrival.laneHindrances(worker)...)
 	if ignored := g.stalls.ignored(); len(ignored) > 0 {
 		first := g.stalls.partitions[slices.MinFunc(ignored, compare)]
 		list = append(list, control.Hindrance{
@@ -57,70 +36,76 @@ func (g *Gate) Hindrances(worker string) (list []control.Hindrance) {
 // unknownOffsets describes a wait whose last look has failed, so that no record need be to blame.
 func unknownOffsets(who string, behind []module.TopicPartition, failure error, since time.Time) control.Hindrance {
 	return control.Hindrance{
-		Kind: control.HindranceTimersWait, What: fmt.Sprintf("%s wait for the offsets of %s", who, name(behind)), Why: failure.Error(),
+		Kind: control.HindranceTimersWait, What: fmt.Sprintf("%s for the offsets of %s", who, name(behind)), Why: failure.Error(),
 		Since: &since, Advice: "They go on when the brokers tell these offsets; check the brokers with statefun-kafka doctor",
 	}
 }
 
-// whyHeld names the address that holds a lane, if this worker has it, and counts the messages behind the lane's barriers.
-func (o *arrivalOrder) whyHeld(l *horizon) string {
-	if l.through == nil {
-		return ""
-	}
-	var why []string
-	if a, is := l.through.messages.Holder(); is {
-		why = append(why, fmt.Sprintf("%s has not processed a message; correct it, or run statefun-kafka skip %s", a, wording.AddressWord(a.String())))
-	}
-	barred := 0
-	for fn, number := range o.laneOf {
-		for i := 0; i < len(o.tasks) && number == l.number; i++ {
-			barred += o.tasks[i].Timers.HeldMessages(fn)
-		}
-	}
-	if barred > 0 {
-		why = append(why, fmt.Sprintf("Later messages that wait behind a timer or an expiry: %d", barred))
-	}
-	return strings.Join(why, ". ")
+// longWait returns how long a wait must last to be reported.
+func (a *assignment) longWait() time.Duration { return min(control.LongHoldup, a.wait/2) }
+
+func (a *assignment) isLong(since time.Time) bool {
+	return !since.IsZero() && a.now.Sub(since) >= a.longWait()
 }
 
-// watermarkHindrances tells operators of the functions whose watermarks stand still.
-func (o *timeOrder) watermarkHindrances(worker string) (list []control.Hindrance) {
-	for _, f := range o.flows {
-		w := f.timers
-		if o.now.Sub(w.movedAt) < min(control.LongWait, o.wait/2) || len(o.tasks) == 0 {
+// laneHindrances tells operators of the lanes whose timers or expiry wait.
+func (o *arrivalOrder) laneHindrances(worker string) (list []control.Hindrance) {
+	for _, l := range o.horizons {
+		who, since := "timers on worker "+worker+" wait", o.timersHeldSince(l)
+		if !o.isLong(since) {
+			who, since = "expired states on worker "+worker+" wait", o.expiryHeldSince(l, func(fn protocol.TypeName) bool { return o.Lane(fn) == l.number })
+		}
+		behind := o.prover.awaitedBy(&l.series)
+		if !o.isLong(since) || len(behind) == 0 {
 			continue
 		}
-		awaited, why := "", "the application has backlogOrder: time"
-		switch behind := o.prover.awaitedBy(&w.series); {
-		case len(behind) > 0 && w.failure != nil:
-			list = append(list, unknownOffsets("records and timers on worker "+worker, behind, w.failure, w.movedAt))
+		if l.failure != nil {
+			list = append(list, unknownOffsets(who, behind, l.failure, since))
 			continue
-		case len(behind) > 0 && o.now.Sub(w.proofs[0].at) > time.Second:
-			awaited = "records in " + name(behind)
-		case w.proven == nil:
-			continue
-		case w.proven.sender != nil:
-			awaited, why = "messages of "+w.proven.sender.Function.String(), cmp.Or(o.holderOf(w), why)
-		case w.proven.last.Topic != "":
-			awaited = "records in " + name([]module.TopicPartition{w.proven.last})
-		default: // the looks do not come back, which other problems report
-			continue
+		}
+		awaited, until := "records in "+name(behind), "records are read"
+		if fn := l.awaitedFunction(); fn.Name != "" {
+			awaited, until = "messages of "+fn.String(), "are processed, or at once if their function names it in "+o.adviser.timesOutKey(fn)
+		} else if l.through != nil {
+			until = "records are processed"
 		}
 		list = append(list, control.Hindrance{
-			Kind: control.HindranceTimersWait, What: fmt.Sprintf("records and timers on worker %s wait for earlier %s", worker, awaited),
-			Why: why, Since: new(w.movedAt), Advice: "See the other problems; statefun-kafka backlog shows what waits",
+			Kind: control.HindranceTimersWait, What: who + " for earlier " + awaited, Since: &since, Awaits: o.awaitedFunctions(l),
+			Advice: "They go on when these " + until + "; statefun-kafka backlog shows what waits",
 		})
 	}
 	return list
 }
 
-// holderOf names the address that holds a watermark, if this worker has it.
-func (o *timeOrder) holderOf(w *watermark) string {
-	for _, t := range o.tasks {
-		if a, at := t.Ordering.ByTime.Holder(w.proven.sender.Function); at <= w.millis {
-			return fmt.Sprintf("%s has not processed a message of %s; correct it, or run statefun-kafka skip %s",
-				a, time.UnixMilli(at).UTC().Format(time.RFC3339), wording.AddressWord(a.String()))
+// watermarkHindrances tells operators of the functions whose watermarks stand still.
+func (o *timeOrder) watermarkHindrances(worker string) (list []control.Hindrance) {
+	for number, f := range o.flows {
+		w := f.timers
+		if !o.isLong(w.movedAt) || len(o.tasks) == 0 {
+			continue
 		}
+		who := "records and timers on worker " + worker + " wait"
+		h := control.Hindrance{
+			Kind: control.HindranceTimersWait, Why: "the application has backlogOrder: time", Since: new(w.movedAt),
+			Advice: "See the other problems; statefun-kafka backlog shows what waits",
+		}
+		switch behind := o.prover.awaitedBy(&w.series); {
+		case len(behind) > 0 && w.failure != nil:
+			h = unknownOffsets(who, behind, w.failure, w.movedAt)
+		case len(behind) > 0 && o.now.Sub(w.proofs[0].at) > time.Second:
+			h.What = who + " for earlier records in " + name(behind)
+		case w.proven == nil:
+			continue
+		case w.proven.sender != nil && len(o.waitsOf(number)) == 0:
+			continue
+		case w.proven.sender != nil:
+			h.What, h.Awaits = who+" for earlier messages of "+w.proven.sender.Function.String(), o.awaitedFunctions(w)
+		case w.proven.last.Topic != "":
+			h.What = who + " for earlier records in " + name([]module.TopicPartition{w.proven.last})
+		default: // the looks do not come back, which other problems report
+			continue
+		}
+		list = append(list, h)
 	}
-	return ""
+	return list
 }

@@ -223,6 +223,12 @@ func (c *Control) Address(ctx context.Context, a protocol.Address) (control.Addr
 	if err == nil && found.Status == control.StatusIdle {
 		_, err = c.State(ctx, a)
 	}
+	if err == nil {
+		found.HeldMessages, err = c.addresses().HeldMessages(ctx, a)
+	}
+	if found.HeldMessages > 0 && found.Status == control.StatusIdle {
+		found.Status = control.StatusWaiting
+	}
 	return found, err
 }
 
@@ -321,6 +327,15 @@ func (c *Control) Notes(ctx context.Context) (list []control.Note, err error) {
 func (c *Control) Hindrances(ctx context.Context) (list []control.Hindrance, err error) {
 	err = c.ask(ctx, func() { list = c.loop.Hindrances() })
 	return list, err
+}
+
+// Holdups is control.Worker's.
+func (c *Control) Holdups(ctx context.Context) (all control.Holdups, err error) {
+	if err := c.ask(ctx, func() { all = c.parts.Holdups() }); err != nil {
+		return all, err
+	}
+	all.Holders, err = c.addresses().WithStatus(ctx, all.Holders)
+	return all, err
 }
 
 // Backlog is control.Worker's.
@@ -445,6 +460,7 @@ func (c *Control) functionsNow(of func(protocol.TypeName) *control.Function) {
 			}
 		})
 	}
+	c.countHeld(m, of)
 	for fn := range m.Batches() {
 		of(fn).WaitsAt = waitsAt(c, fn)
 	}

@@ -87,6 +87,7 @@ type Parts struct {
 	Web        *httpin.Service
 	Tables     func() []string       // returns the tables for which other topics wait
 	Notes      func() []control.Note // returns what operators should know, although the worker works
+	Holdups    func() control.Holdups
 }
 
 // ModuleVersion is another version of the module on its way into the worker.

@@ -204,6 +204,21 @@ func (l *Addresses) Of(ctx context.Context, a protocol.Address) (control.Address
 	return list[0], nil
 }
 
+// WithStatus gives each holder the status of its address. It leaves out those whose partition has gone.
+func (l *Addresses) WithStatus(ctx context.Context, holders []control.Holder) (list []control.Holder, err error) {
+	for _, h := range holders {
+		described, err := l.describe(ctx, []protocol.Address{{Type: protocol.SplitTypeName(h.Function), ID: h.ID}})
+		if err != nil {
+			return nil, err
+		}
+		if len(described) > 0 {
+			h.Status = described[0].Status
+			list = append(list, h)
+		}
+	}
+	return list, nil
+}
+
 // describe says how addresses stand. It leaves out those whose partition the worker does not run any more.
 func (l *Addresses) describe(ctx context.Context, addresses []protocol.Address) ([]control.Address, error) {
 	list, known := make([]control.Address, 0, len(addresses)), make([]protocol.Address, 0, len(addresses))

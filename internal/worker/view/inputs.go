@@ -96,7 +96,7 @@ func (l *Addresses) Timers(ctx context.Context, a protocol.Address, limit int) (
 			return err
 		}
 		at, _, err := state.ParseTimerKey(key)
-		if err != nil || timers.IsWaitingMessage(at, &timer) {
+		if err != nil || timers.IsWaitingMessage(at, &timer) || timers.IsHeldMessage(&timer) || timers.IsNotice(&timer) {
 			return err
 		}
 		found, sender, err := timerOf(&timer)
@@ -111,6 +111,36 @@ func (l *Addresses) Timers(ctx context.Context, a protocol.Address, limit int) (
 		err = nil
 	}
 	return list, err
+}
+
+// HeldMessages counts the committed held messages of an address, up to control.MostHeldCounted.
+func (l *Addresses) HeldMessages(ctx context.Context, a protocol.Address) (n int, err error) {
+	var senders *state.Senders
+	if err := l.Ask(ctx, func(t Tasks) {
+		if of := t.Task(router.Partition(a.ID, l.Count)); of != nil && of.Timers.HeldMessages(a.Type) > 0 {
+			senders = of.Timers.Senders()
+		}
+	}); err != nil || senders == nil {
+		return 0, err
+	}
+	err = senders.Scan(ctx, a.ID, func(_, value []byte) error { // The row of a held message belongs to its receiver.
+		timer, err := state.ParseTimer(value)
+		if err != nil || !timers.IsHeldMessage(&timer) {
+			return err
+		}
+		e, err := protocol.ParseEnvelope(timer.Envelope)
+		if err == nil && e.Target == a {
+			n++
+		}
+		if n == control.MostHeldCounted {
+			return errEnough
+		}
+		return err
+	})
+	if errors.Is(err, errEnough) {
+		err = nil
+	}
+	return n, err
 }
 
 // errEnough ends a scan early.

@@ -14,3 +14,6 @@ func (w *Worker) Backlog(context.Context) (control.Waiting, error) { return w.Wa
 
 // Notes implements control.Worker.
 func (w *Worker) Notes(context.Context) ([]control.Note, error) { return w.Noted, w.Err }
+
+// Holdups implements control.Worker. Nothing waits for earlier messages.
+func (w *Worker) Holdups(context.Context) (control.Holdups, error) { return control.Holdups{}, w.Err }
