@@ -74,7 +74,7 @@ func (p *PendingRows) countCopied(envelope []byte) error {
 // uncommittedFront counts the messages from pushFront that have to stay in memory, because the store
 // does not have their rows yet.
 func (p *PendingRows) uncommittedFront(q *Queue) (n int) {
-	for ; p.inFront && n < len(q.head) && q.head[n].wasDelayed(); n++ {
+	for ; p.inFront && n < len(q.head); n++ {
 		if _, collected := p.rows.Uncommitted(pendingKey(q.Address(), q.head[n].seq)); !collected {
 			break
 		}
