@@ -75,7 +75,7 @@ type Options struct {
 	StandbyReplicas int
 	// CommitInterval is the least time between two commits; 0: commit as soon as it pays.
 	CommitInterval time.Duration
-	// TimersWait is how long delayed messages wait for earlier records in a topic that cannot be read; 0: a minute. If it is negative, they fire by the clock.
+	// TimersWait is the longest that timers and expiry wait for earlier messages; 0: there is no bound. If it is negative, they go by the clock.
 	TimersWait time.Duration
 	// TimersWaitFor is function, the default, or application if records reach a function with timers through other functions.
 	TimersWaitFor string

@@ -79,6 +79,11 @@ func (r *reader) programTopic(in *Ingress, t *IngressTopic) {
 	for _, fn := range t.Reaches {
 		r.named(t.Position, part+": reaches", fn)
 	}
+	for _, w := range t.Ways {
+		for _, fn := range append([]TypeName{w.From}, w.To...) {
+			r.named(t.Position, part+": ways", fn)
+		}
+	}
 	if t.Startup.Kind != "" {
 		r.blame(t.Position, part+": startupPosition", r.checkStartup(t.Startup))
 	}
