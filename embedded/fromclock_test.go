@@ -18,7 +18,7 @@ import (
 )
 
 type (
-	Usage      struct{ Cents int }
+	Usage      struct{}
 	Settlement struct{}
 	Overdue    struct{}
 )
@@ -78,7 +78,7 @@ func TestInABacklogByTimeAPromptPaymentMeetsADeadlineFromTheClock(t *testing.T) 
 		defer producer.Close()
 		old := time.Now().Add(-72 * time.Hour)
 		usage := func(id string, after time.Duration) *kgo.Record {
-			return &kgo.Record{Topic: "usage", Key: []byte(id), Value: []byte(`{"Cents":5}`), Timestamp: old.Add(after)}
+			return &kgo.Record{Topic: "usage", Key: []byte(id), Value: []byte("{}"), Timestamp: old.Add(after)}
 		}
 		produced := producer.ProduceSync(wait.Context(t), usage("ada", 0), usage("bob", 0), usage("ada", time.Minute), usage("bob", 2*time.Hour))
 		functions, closeAll, err := sf.New("billing", sf.Options{BacklogOrder: sf.ByTime},

@@ -34,8 +34,8 @@ func (k *Kit) Advance(d time.Duration) {
 	for end := k.Now().Add(d); ; {
 		// A timer may begin a step, or publish to a topic that the application reads. The kit then stops at each one.
 		stop := end
-		if waiting := k.harness.Delayed(); len(waiting) > 0 && !k.isDown && (len(k.app.Steps) > 0 || k.readsOwnOutput()) && waiting[0].At.Before(stop) {
-			stop = waiting[0].At
+		if next, found := statefuntest.NextEvent(k.harness); found && !k.isDown && (len(k.app.Steps) > 0 || k.readsOwnOutput()) && next.Before(stop) {
+			stop = next
 		}
 		for _, s := range k.schedules {
 			if !s.next.IsZero() && s.next.Before(stop) {
@@ -87,6 +87,9 @@ func (k *Kit) tick(s *schedule, planned time.Time) {
 // Outage plays a stop of all workers. While meanwhile runs, records wait in their topics, and
 // [Kit.Advance] delivers nothing. Then the backlog is delivered as a worker does it, in the
 // application's BacklogOrder.
+//
+// With sf.ByTime, the time of an address that awaits a service, a step or a function in its sf.TimesOut
+// advances only as the clock does. So a part of the backlog may wait until the test answers, or calls Advance.
 func (k *Kit) Outage(meanwhile func()) {
 	k.t.Helper()
 	if k.isDown {

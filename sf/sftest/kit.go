@@ -116,7 +116,10 @@ func New(t TB, app *sf.App, options ...Option) *Kit {
 	k.open(app)
 	t.Cleanup(k.end)
 	k.harness = statefuntest.NewWith(harnessTest{k}, k.functions(), append(s.harness, statefuntest.Deployed(k.deployment()))...)
-	statefuntest.Watch(k.harness, statefuntest.Watcher{Logger: k.log.logger(), Output: k.takeOutput, Invalid: k.takeInvalid})
+	statefuntest.Watch(k.harness, statefuntest.Watcher{
+		Logger: k.log.logger(), Output: k.takeOutput, Invalid: k.takeInvalid,
+		Leads: func(from, to statefun.TypeName) bool { return k.app.Leads(from, to) }, // Deploy replaces k.app.
+	})
 	k.startSchedules()
 	return k
 }
@@ -177,6 +180,7 @@ func (k *Kit) useMocks() error {
 // deployment tells the harness what the module says.
 func (k *Kit) deployment() statefuntest.Deployment {
 	d := statefuntest.Deployment{Egresses: []statefun.TypeName{k.app.Egress()}, BacklogByTime: k.app.BacklogOrder == plan.ByTime}
+	d.TimesOut = map[statefun.TypeName][]statefun.TypeName{}
 	for _, s := range k.app.Services {
 		d.Services = append(d.Services, s.ID)
 	}
@@ -184,6 +188,9 @@ func (k *Kit) deployment() statefuntest.Deployment {
 		d.Services = append(d.Services, statefun.TypeName(s.Egress()))
 	}
 	for _, f := range k.app.Functions {
+		if len(f.TimesOut) > 0 {
+			d.TimesOut[f.Name] = k.app.TimedOut(f.Name)
+		}
 		for _, t := range f.Topics {
 			d.Reached = append(d.Reached, k.app.Reaches(t.Name)...)
 			if name, _ := plan.Expand(t.Name); t.First { // The module has been loaded with the same names.

@@ -2,6 +2,7 @@ package statefuntest
 
 import (
 	"log/slog"
+	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
@@ -29,6 +30,8 @@ type Watcher struct {
 	Output func(from protocol.Address, output protocol.EgressMessage)
 	// Invalid reports whether it takes a message that a function has refused. If not, the delivery fails.
 	Invalid func(m WireMessage, reason error) bool
+	// Leads reports whether the messages of one function can lead to another.
+	Leads func(from, to statefun.TypeName) bool
 }
 
 // Watch makes a harness report to a Watcher.
@@ -55,17 +58,25 @@ func Redeploy(h *Harness, functions []statefun.Function, deployment Deployment) 
 // It is for package sftest; may change.
 func Deliver(h *Harness, messages ...WireMessage) error {
 	for _, m := range messages {
-		if err := h.accept(nil, fromWire(m.Target), messageOf(m.Argument).TypedValue()); err != nil {
+		var caller *statefun.Address
+		if m.Caller != nil {
+			caller = new(fromWire(*m.Caller))
+		}
+		if err := h.accept(caller, fromWire(m.Target), messageOf(m.Argument).TypedValue()); err != nil {
 			return err
 		}
-		queued := &h.queue[len(h.queue)-1]
-		queued.caller, queued.produced = m.Caller, m.InBatch
+		h.queue[len(h.queue)-1].produced = m.InBatch
 		if m.InBatch { // With a partition, a seed also loses answers.
 			h.partitions[reading{}] = &partition{}
 		}
 	}
 	return h.run()
 }
+
+// NextEvent returns the time at which Advance would next deliver something.
+//
+// It is for package sftest; may change.
+func NextEvent(h *Harness) (at time.Time, found bool) { return h.nextEvent() }
 
 // isTakenBy reports whether a watcher takes an invalid message.
 func (in *message) isTakenBy(w *Watcher, reason error) bool {

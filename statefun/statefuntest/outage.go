@@ -10,7 +10,10 @@ import (
 // and [Harness.Advance] delivers nothing. Then the backlog is delivered as a worker does it: the rows
 // of tables, the other records, and then the timers that are due. Each record sees the state that
 // had not expired when the record was sent. [Deployment] has the keys of the module that matter.
-// With BacklogByTime, everything comes in the order of its time, and only the clock is late.
+//
+// With BacklogByTime, everything comes in the order of its time, and only the clock is late. But while
+// an instance awaits the answer of a service, or of a function in its TimesOut, its time advances only
+// as the clock does. So a part of the backlog may wait until the test answers, or calls Advance.
 func (h *Harness) Outage(meanwhile func()) {
 	h.t.Helper()
 	if h.down {
@@ -32,7 +35,7 @@ func (h *Harness) Outage(meanwhile func()) {
 func (h *Harness) replay(backlog []message, began time.Time) (err error) {
 	h.present, h.now = h.now, began
 	for len(backlog) > 0 {
-		err = errors.Join(err, h.TryAdvance(backlog[0].time.Sub(h.now)))
+		err = errors.Join(err, h.TryAdvance(max(backlog[0].time.Sub(h.now), 0))) // An awaited answer has an earlier time.
 		taken := h.callWide(h.wideBatch(backlog))
 		if taken == 0 {
 			h.queue, taken = append(h.queue, backlog[0]), 1

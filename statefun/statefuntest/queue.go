@@ -16,6 +16,7 @@ type message struct {
 	argument []byte
 	time     time.Time // at which it would have come without an outage
 	produced bool      // it is a record for a function of batches
+	isAnswer bool      // its address has awaited it in a backlog
 }
 
 // timer is a delayed message.
@@ -23,6 +24,8 @@ type timer struct {
 	message
 	at    time.Time
 	token string
+
+	isFromClock bool // its delay has begun by the clock, and not at a time of a backlog
 }
 
 // take chooses an instance that has messages waiting, and its next batch.
@@ -52,6 +55,10 @@ func (h *Harness) take() (target protocol.Address, batch []message) {
 
 // fire queues the delayed messages whose time has come. As in a worker, they wait for the records that are there, which can still cancel them.
 func (h *Harness) fire() {
+	if h.lags {
+		h.admit()
+		return
+	}
 	if len(h.queue) > 0 && (h.catchingUp || h.queue[0].caller == nil) { // records are queued before all messages that come of them
 		return
 	}
@@ -79,7 +86,7 @@ func (h *Harness) route(in message) {
 }
 
 // schedule keeps a delayed message in the order of time. The tokens of an id are shared by its functions.
-func (h *Harness) schedule(from protocol.Address, d protocol.DelayedMessage, sent time.Time) error {
+func (h *Harness) schedule(from protocol.Address, d protocol.DelayedMessage, answer *protocol.Answer, batch []message) error {
 	sameToken := func(t timer) bool { return t.token == d.Token && t.token != "" && t.caller.ID == from.ID }
 	if d.Forget {
 		h.timers = slices.DeleteFunc(h.timers, func(t timer) bool { return *t.caller == from && t.target == from })
@@ -92,16 +99,12 @@ func (h *Harness) schedule(from protocol.Address, d protocol.DelayedMessage, sen
 	if slices.ContainsFunc(h.timers, sameToken) {
 		return fmt.Errorf("a delayed message with the token %q waits already: a runtime refuses a second one", d.Token)
 	}
-	at := h.now.Add(d.Delay)
-	if due, _ := protocol.DueOf(d.Argument); !due.IsZero() { // check has refused a date that cannot be read
-		at, d.Argument = due.In(h.now.Location()), protocol.WithoutMetadata(d.Argument, protocol.DueKey)
-	}
-	place := slices.IndexFunc(h.timers, func(t timer) bool { return t.at.After(at) })
+	added := h.timerOf(from, d, answer, batch)
+	place := slices.IndexFunc(h.timers, func(t timer) bool { return t.at.After(added.at) })
 	if place < 0 {
 		place = len(h.timers)
 	}
-	h.timers = slices.Insert(h.timers, place,
-		timer{message: message{caller: &from, target: d.Target, argument: d.Argument, time: later(at, sent)}, at: at, token: d.Token})
+	h.timers = slices.Insert(h.timers, place, added)
 	return nil
 }
 

@@ -37,6 +37,8 @@ type Deployment struct {
 	Tables []string
 	// Reached are the functions that the key reaches of the topics lists, for [Harness.Outage].
 	Reached []statefun.TypeName
+	// TimesOut has the key timesOut of each function that has one, for [Harness.Outage].
+	TimesOut map[statefun.TypeName][]statefun.TypeName
 	// BacklogByTime stands for backlogOrder: time, for [Harness.Outage].
 	BacklogByTime bool
 }
@@ -94,7 +96,7 @@ func (h *Harness) checkDelayed(self protocol.Address, m *protocol.DelayedMessage
 	var envelope []byte
 	if !m.Cancel {
 		_, dateErr := protocol.DueOf(m.Argument)
-		argument := protocol.WithoutMetadata(m.Argument, protocol.DueKey)
+		argument, _ := protocol.CutFromClock(protocol.WithoutMetadata(m.Argument, protocol.DueKey))
 		if err := cmp.Or(dateErr, h.checkSent(self, m.Target, argument)); err != nil {
 			return fmt.Errorf("to %.200s: %w", m.Target, err)
 		}

@@ -2,14 +2,18 @@ package statefuntest
 
 import (
 	"context"
+	"slices"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
 // wideBatch returns the first records of a backlog by time that a seed puts into one wide call. The
-// harness keeps the calls of a function with expiring states narrow.
+// harness keeps the calls of workflows, and of functions with expiring states, narrow.
 func (h *Harness) wideBatch(backlog []message) []message {
-	if h.random == nil {
+	if h.random == nil || h.lags {
+		return nil
+	}
+	if h.isWorkflow(backlog[0].target.Type) {
 		return nil
 	}
 	for _, spec := range h.specs[fromWire(backlog[0].target).Type] {
@@ -41,12 +45,17 @@ func (h *Harness) callWide(batch []message) int {
 	if err != nil { // The function has asked for states or entries, or takes its records in batches.
 		return 0
 	}
+	if slices.ContainsFunc(answer.Egresses, wantsAnswer) { // The further records have to wait for the answer.
+		return 0
+	}
 	batch = batch[:taken.Messages()]
 	h.now = batch[len(batch)-1].time
 	for i := range answer.Delayed { // Each delay counts from its own record.
-		answer.Delayed[i].Delay -= h.now.Sub(batch[taken.CauseOf(protocol.DelayedList, i)].time)
+		if _, isFromClock := protocol.CutFromClock(answer.Delayed[i].Argument); !isFromClock {
+			answer.Delayed[i].Delay -= h.now.Sub(batch[taken.CauseOf(protocol.DelayedList, i)].time)
+		}
 	}
-	if h.apply(target, answer, h.now) != nil {
+	if h.apply(target, answer, batch[len(batch)-1:]) != nil {
 		h.now = began
 		return 0
 	}

@@ -108,7 +108,7 @@ func (a *App) Listing() []byte {
 			parts["schedule "+string(f.Name)] = keys{"cron": s.Cron, "zone": cmp.Or(s.Zone, "UTC"), "missed": cmp.Or(s.Missed, "last")}
 		}
 		if len(f.TimesOut) > 0 {
-			parts["timers of "+string(f.Name)] = keys{"timesOut": a.timedOut(f.Name)}
+			parts["timers of "+string(f.Name)] = keys{"timesOut": a.TimedOut(f.Name)}
 		}
 	}
 	if a.Registry != "" {
