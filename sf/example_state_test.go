@@ -121,7 +121,7 @@ func (b *Buyer) GiveUp(ctx *sf.Context, _ TooLate) error { return show(ctx.ID(),
 
 // A function asks another one, and waits an hour for the reply, also if that function is down.
 func ExampleAsk() {
-	k := sftest.New(nil, sf.New("shop",
+	k := sftest.New(nil, sf.New("shop", sf.Options{BacklogOrder: sf.ByArrival},
 		sf.Func("buyer", Buyer{}, sf.In[Item]{Topic: "orders"}, sf.TimesOut[Approval]{}),
 		sf.Func("approval", Approval{}, sf.In[bool]{Topic: "decisions"})))
 	k.Produce("orders", "o-1", Item{"tea", 5})

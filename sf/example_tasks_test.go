@@ -121,7 +121,7 @@ func (r *Reminders) Expire(ctx *sf.Context, i Item) error { return show(ctx.Time
 
 // A timer replaces its waiting message, unless For gives each key its own.
 func ExampleTimer_For() {
-	k := sftest.New(nil, sf.New("library", sf.Func("reminders", Reminders{}, sf.In[string]{Topic: "loans"}), sf.Func("mail", Shows[string]{})))
+	k := sftest.New(nil, sf.New("library", sf.Options{BacklogOrder: sf.ByArrival}, sf.Func("reminders", Reminders{}, sf.In[string]{Topic: "loans"}), sf.Func("mail", Shows[string]{})))
 	k.Produce("loans", "ada", "atlas")
 	k.Produce("loans", "ada", "novel")
 	k.Advance(3 * time.Hour)

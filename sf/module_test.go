@@ -48,7 +48,7 @@ func everything(options sf.Options) *sf.App {
 
 func TestAWorkerTakesTheModuleAndFindsNoDifferenceToTheCode(t *testing.T) {
 	all := sf.Options{BacklogOrder: sf.ByTime, Registry: "http://127.0.0.1:1", RegistryKeys: true, Origins: []string{"https://shop.example.com"}}
-	for _, app := range []*sf.App{everything(sf.Options{}), everything(sf.Options{BacklogOrder: sf.ByArrival}), everything(all)} {
+	for _, app := range []*sf.App{everything(sf.Options{BacklogOrder: sf.ByArrival}), everything(all)} {
 		path := filepath.Join(t.TempDir(), "module.yaml")
 		equal(t, os.WriteFile(path, planOf(t, app).Module(plan.DefaultAddresses), 0o600), nil)
 		m, err := module.Load([]string{path}, module.Options{Strict: true})
@@ -65,12 +65,6 @@ func TestAWorkerTakesTheModuleAndFindsNoDifferenceToTheCode(t *testing.T) {
 		equal(t, err, nil)
 		equal(t, differences, nil)
 	}
-}
-
-func TestOnlyAProgramThatUsesTimeAndStatesNoOrderGetsTheNote(t *testing.T) {
-	says(t, errors.New(planOf(t, everything(sf.Options{})).NoteOnBacklogOrder()), "shop/order has a timer", "sf.ByTime")
-	equal(t, planOf(t, shop).NoteOnBacklogOrder(), "")
-	equal(t, planOf(t, sf.New("t", taking[Payment]("f"))).NoteOnBacklogOrder(), "")
 }
 
 type closer func() error

@@ -12,7 +12,7 @@ import (
 // Options are the settings of an application on which its code depends. All others are keys of the
 // generated module, which a second file can override.
 type Options struct {
-	// BacklogOrder should be stated by a program that has a timer, a TTL or a window. The default is ByArrival.
+	// BacklogOrder must be stated by a program with a topic and a timer, TTL, window or workflow. For others, the default is ByArrival.
 	BacklogOrder BacklogOrder
 	// Registry is the URL of a schema registry, and may have placeholders. The values of all topics then have schemas.
 	Registry string
@@ -26,9 +26,11 @@ type Options struct {
 type BacklogOrder string
 
 const (
-	// ByTime suits rules over a stream: records, timers and TTLs go by the timestamps of the records.
+	// ByTime gives a backlog the live results: records, timers and TTLs go by the timestamps of the records.
+	// A failing address stops all records of the functions behind it.
 	ByTime BacklogOrder = plan.ByTime
-	// ByArrival suits conversations with the outside: timers and TTLs go by the clock.
+	// ByArrival lets a failing key stop no other key's records. Delays count from the clock, so it also
+	// suits a deadline for a record that the program's own output causes.
 	ByArrival BacklogOrder = plan.ByArrival
 )
 

@@ -152,8 +152,10 @@ func (s *Sales) Report(ctx *sf.Context, w sf.Window[Total]) error {
 	return nil
 }
 
+// With TimesOut, an order gives up also while the stock fails. By arrival, a failing order stops no
+// other order's records.
 var shop = sf.New("shop",
-	sf.Func("order", Order{Limit: 5 * time.Second}, sf.Web[Item]{}, sf.In[Item]{Topic: "orders"}),
+	sf.Func("order", Order{Limit: 5 * time.Second}, sf.Web[Item]{}, sf.In[Item]{Topic: "orders"}, sf.TimesOut[Stock]{}),
 	sf.Func("stock", Stock{}, sf.In[Restock]{Topic: "deliveries"}),
 	sf.Func("sales", Sales{}, sf.Windows[Item, Total]{Size: 10 * time.Second, Add: (*Total).Add}),
 	sf.Options{BacklogOrder: sf.ByArrival},

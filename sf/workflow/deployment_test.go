@@ -35,7 +35,7 @@ func (c *Courier[M]) Run(ctx *workflow.Context, start M) error {
 }
 
 func courier[M any](filler int, fetched M, passed *[]string) *sf.App {
-	return sf.New("lab", workflow.Func("courier", Courier[M]{
+	return sf.New("lab", sf.Options{BacklogOrder: sf.ByArrival}, workflow.Func("courier", Courier[M]{
 		Filler: filler,
 		Fetch:  workflow.Do(func(context.Context, string) (M, error) { return fetched, nil }),
 		Fill:   workflow.Do(func(context.Context, int) (string, error) { return strings.Repeat("x", 4000), nil }),

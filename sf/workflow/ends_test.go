@@ -154,7 +154,7 @@ func (j *Journey) Run(ctx *workflow.Context, g Go) error {
 
 func TestTheUndoOfAParentWaitsForTheAttemptOfItsChild(t *testing.T) {
 	l := newLab(t, saga)
-	l.Deploy(sf.New("lab", workflow.Func("flow", Journey{GiveBack: workflow.Do(l.work)}, sf.In[Go]{Topic: "starts"}),
+	l.Deploy(sf.New("lab", sf.Options{BacklogOrder: sf.ByArrival}, workflow.Func("flow", Journey{GiveBack: workflow.Do(l.work)}, sf.In[Go]{Topic: "starts"}),
 		workflow.Func("booker", Booker{workflow.Do(l.work)})))
 	release := l.Hold("book")
 	l.start()

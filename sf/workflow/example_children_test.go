@@ -50,7 +50,7 @@ func (s *Scan) Run(ctx *workflow.Context, p Page) (int64, error) {
 	return s.Read.Share(p.Tenant).Run(ctx, p)
 }
 
-var archive = sf.New("archive",
+var archive = sf.New("archive", sf.Options{BacklogOrder: sf.ByArrival},
 	workflow.Func("document", Document{}, sf.In[Upload]{Topic: "uploads"}),
 	workflow.Func("scan", Scan{Read: workflow.Do(func(context.Context, Page) (int64, error) { return 300, nil })}),
 )

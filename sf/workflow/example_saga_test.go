@@ -102,7 +102,7 @@ func refund(_ context.Context, p Payment) error {
 	return nil
 }
 
-var shop = sf.New("shop",
+var shop = sf.New("shop", sf.Options{BacklogOrder: sf.ByArrival},
 	workflow.Func("order", Order{Charge: workflow.Do(charge), Refund: workflow.Act(refund)}, sf.Web[Place]{}, sf.In[Shipped]{Topic: "parcels"}),
 	sf.Func("stock", Stock{}),
 )

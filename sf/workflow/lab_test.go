@@ -78,7 +78,7 @@ func newLab(t *testing.T, code script, options ...sftest.Option) *lab {
 func (l *lab) app(code script, inputs ...sf.Input) *sf.App {
 	work := workflow.Do(l.work)
 	inputs = append(inputs, sf.In[Go]{Topic: "starts"}, sf.In[Note]{Topic: "notes"}, workflow.Web())
-	return sf.New("lab", workflow.Func("flow", Flow{Code: code, Work: work, Export: workflow.Do(l.work)}, inputs...), workflow.Func("part", Part{Work: work}))
+	return sf.New("lab", sf.Options{BacklogOrder: sf.ByArrival}, workflow.Func("flow", Flow{Code: code, Work: work, Export: workflow.Do(l.work)}, inputs...), workflow.Func("part", Part{Work: work}))
 }
 
 // work fails the test if a key names two requests.

@@ -154,7 +154,7 @@ func (r *Relay[M]) Run(ctx *workflow.Context, m M) error {
 
 func relay[M any](pass func(M)) *sf.App {
 	act := workflow.Act(func(_ context.Context, m M) error { pass(m); return nil })
-	return sf.New("lab", workflow.Func("relay", Relay[M]{Pass: act}, sf.In[M]{Topic: "starts"}))
+	return sf.New("lab", sf.Options{BacklogOrder: sf.ByArrival}, workflow.Func("relay", Relay[M]{Pass: act}, sf.In[M]{Topic: "starts"}))
 }
 
 type (

@@ -56,7 +56,7 @@ func (d *deployment) worker(t *testing.T, p program, flags ...string) *process.P
 // serve starts a server of one program, and a separate worker with the module of the other one.
 func (d *deployment) serve(t *testing.T) (server, worker *process.Process, moduleFile string) {
 	server = d.light.start(t, "serve", "--port", "0", "--drain", "1min")
-	moduleFile = write(t, filepath.Join(t.TempDir(), "module.yaml"), d.whole.says(t, 0, "# note: test/ticker has a timer", "module", "--url", urlOf(t, server)))
+	moduleFile = write(t, filepath.Join(t.TempDir(), "module.yaml"), d.whole.says(t, 0, `backlogOrder: "arrival"`, "module", "--url", urlOf(t, server)))
 	return server, d.worker(t, d.separate, "--module", moduleFile), moduleFile
 }
 

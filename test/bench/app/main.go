@@ -86,7 +86,11 @@ func main() {
 		fmt.Fprintf(os.Stderr, "BENCH_TARGET is %q, which is no function of this program\n", target)
 		os.Exit(2)
 	}
-	app := sf.New("bench", functions[target])
+	parts := []sf.Part{functions[target]}
+	if target == "bench/chain" || target == "bench/sleeper" { // Only workflows need an order.
+		parts = append(parts, sf.Options{BacklogOrder: sf.ByArrival})
+	}
+	app := sf.New("bench", parts...)
 	if name := os.Getenv("BENCH_PROFILE"); name != "" {
 		os.Exit(profiled(app, name))
 	}

@@ -231,7 +231,7 @@ func main() {
 		parts = refunds[Claim](2)
 	}
 	chore := workflow.Func("chore", chores(), sf.In[Job]{Topic: "errands"}, sf.In[Approval]{Topic: "bookings"}, workflow.Web())
-	app := sf.New("shop", append(parts, chore)...)
+	app := sf.New("shop", append(parts, chore, sf.Options{BacklogOrder: sf.ByArrival})...)
 	if len(os.Args) == 3 && os.Args[1] == "buffered" {
 		log.Fatal(serveBuffered(app, os.Args[2]))
 	}

@@ -211,5 +211,5 @@ func main() {
 			Refund: posts[PaymentWithFee]("/refund"), Confirm: posts[BookingWithKey]("/confirm"), Thank: posts[Booking]("/thank"),
 		}, append(inputs, workflow.Version(2), workflow.Earlier(1, (*Second).run1))...)
 	}
-	worker.Main(sf.New("shop", release, sf.Func("stock", Stock{})))
+	worker.Main(sf.New("shop", sf.Options{BacklogOrder: sf.ByArrival}, release, sf.Func("stock", Stock{})))
 }

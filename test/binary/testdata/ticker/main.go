@@ -49,6 +49,6 @@ func (t *Ticker) Tick(ctx *sf.Context, _ Beat) error {
 	return nil
 }
 
-var app = sf.New("test", sf.Dependency("resource", open), sf.Func("ticker", Ticker{}, sf.In[string]{Topic: "starts"}))
+var app = sf.New("test", sf.Options{BacklogOrder: sf.ByArrival}, sf.Dependency("resource", open), sf.Func("ticker", Ticker{}, sf.In[string]{Topic: "starts"}))
 
 func main() { worker.Main(app) }

@@ -72,5 +72,5 @@ func (j *Job) Run(ctx *workflow.Context, step string) error {
 
 func main() {
 	job := Job{Long: workflow.Act(long), Crash: workflow.Act(crash), Train: workflow.Act(train)}
-	sf.Main(sf.New("jobs", workflow.Func("job", job, sf.In[string]{Topic: os.Getenv("TOPIC_PREFIX") + "jobs"})))
+	sf.Main(sf.New("jobs", sf.Options{BacklogOrder: sf.ByArrival}, workflow.Func("job", job, sf.In[string]{Topic: os.Getenv("TOPIC_PREFIX") + "jobs"})))
 }
