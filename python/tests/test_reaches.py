@@ -10,7 +10,7 @@ import pytest
 import statefun_kafka as sf
 from statefun_kafka._app.declarations import listing
 from statefun_kafka._app.module import Addresses, write
-from statefun_kafka._app.reaches import notes_on_cycles, reaches
+from statefun_kafka._app.reaches import notes_on_cycles, reaches, ways
 from statefun_kafka.command import main
 from statefun_kafka.workflow import Result, Workflow
 
@@ -155,7 +155,7 @@ def test_the_signals_of_a_workflow_reach_its_caller():
 
 def test_a_topic_can_say_what_it_reaches():
     def app_with(given):
-        app = sf.App("t")
+        app = sf.App("t", backlog_order="arrival")
 
         @app.function
         def order(ctx: sf.Context, m: str) -> None:
@@ -210,6 +210,67 @@ def test_only_another_id_makes_a_cycle_however_it_is_spelled(setup, body):
 @pytest.mark.parametrize("id", ["f'{ctx.id}-1'", "f'{ctx.id!r}'", "f'{ctx.id:>9}'", "str(int(ctx.id))", "(str if m else repr)(ctx.id)"])
 def test_a_text_that_is_made_of_the_id_may_be_another_id(id):
     assert reached("", f"ctx.send(customer, {id}, m)") == ["t/customer"]
+
+
+@pytest.mark.parametrize(
+    ("topic", "sends_to", "is_written"),
+    [("in", None, False), (sf.Topic("in", reaches=["order"]), None, True), ("in", ["order", "bank/account"], True)],
+)
+def test_without_an_order_the_module_has_reaches_only_for_the_timers_of_other_programs(topic, sends_to, is_written):
+    app = sf.App("t")
+
+    @app.function
+    def order(ctx: sf.Context, m: str) -> None: ...
+
+    @app.function(topic=topic, sends_to=sends_to)
+    def customer(ctx: sf.Context, m: str) -> None:
+        ctx.forward(order, m)
+
+    assert ("reaches:" in write(app, Addresses())) == is_written
+
+
+def ways_of(setup, body):
+    found = ways(app_of(setup, body))["payments"]
+    return {sender.removeprefix("t/"): " ".join(receivers).replace("t/", "") for sender, receivers in found.items()}
+
+
+def test_the_ways_say_who_sends_to_whom():
+    app = app_of("", "ctx.forward(relay, 'x'); ctx.forward(other, 'x')")
+    assert """\
+      reaches: [t/other, t/relay, t/order]
+      ways:
+        - from: t/customer
+          to: [t/other, t/relay]
+        - from: t/other
+          to: []
+        - from: t/relay
+          to: [t/order]
+        - from: t/order
+          to: []
+""" in write(app, Addresses())
+    assert "ways:" not in write(app_of("", "pass"), Addresses())
+
+
+def test_a_reply_is_a_way_only_to_an_asker_that_the_topic_reaches():
+    setup = function("quote", "ctx.reply(m)") + function("elsewhere", "ctx.forward(quote, 'x')", "topic='others'")
+    assert ways_of(setup, "ctx.forward(quote, 'x')") == {"customer": "quote", "quote": "customer"}
+
+
+def test_a_message_to_another_id_is_a_way():
+    assert ways_of("", "ctx.forward(customer, m.order)") == {"customer": "customer"}
+
+
+@pytest.mark.parametrize(
+    "body", ["ctx.send(m.to, m.order, m)", "".join(f"m = m.{name}; " for name in "abcdefgh") + "ctx.send(m.to, m.id, 1)"]
+)
+def test_a_function_whose_receivers_are_unknown_has_no_entry_unless_it_lists_them(body):
+    assert ways_of(function("router", body), "ctx.forward(router, 'x')") == {"customer": "router"}
+    listed = function("router", body, "sends_to=[other, 'bank/account']")
+    assert ways_of(listed, "ctx.forward(router, 'x')") == {"customer": "router", "router": "bank/account other", "other": ""}
+
+
+def test_a_topic_that_says_what_it_reaches_has_no_ways():
+    assert ways_of(function("second", "pass", "topic=sf.Topic('payments', reaches=['order'])"), "ctx.forward(relay, 'x')") == {}
 
 
 def test_a_trace_that_is_given_up_is_named(caplog):

@@ -52,6 +52,8 @@ def act(ctx: sf.Context[History], do: Do) -> None:
         ctx.cancel("token")
     if do.what in ("timer", "again"):
         ctx.send(act, ctx.id, Do(), after=timedelta(seconds=15), token="token" if do.what == "again" else None)
+    if do.what == "clock":
+        ctx.send(act, ctx.id, Do(), after=timedelta(seconds=15), from_clock=True)
     if do.what == "date":
         ctx.send(act, ctx.id, Do(), at=ctx.now() + timedelta(seconds=27))
     if do.what in ("own", "other"):
@@ -104,6 +106,7 @@ def taken(function, whats):
         (["", "", "other", ""], 4),
         (["timer", "cancel", "", ""], 2),
         (["date", "", "", ""], 3),
+        (["clock", "", "", ""], 4),
         (["again", "cancel", "", ""], 4),
         (["again", "again", "", ""], 3),
         (["", "own", "", ""], 2),

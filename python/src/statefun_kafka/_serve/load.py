@@ -9,12 +9,14 @@ import sys
 from pathlib import Path
 from types import ModuleType
 
+from .._app.app import App
 from .._app.log import log
+from .._app.uses_of_time import missing_order
 from .calls import Handler
 
 
 class NotFound(Exception):
-    """The file, or functions in it, do not exist or cannot be imported. The text is for the user."""
+    """The file, or functions in it, do not exist or cannot be used. The text is for the user."""
 
 
 def load(target: str) -> Handler:
@@ -39,6 +41,8 @@ def load(target: str) -> Handler:
     handler = next(iter(handlers.values()))
     if not handler.names():  # this also finds a wrong declaration now
         log.warning("the application of %s has no functions: if they are in other files, import those", module.__name__)
+    if isinstance(handler, App) and (missing := missing_order(handler)):
+        raise NotFound(missing)
     return handler  # type: ignore[no-any-return]
 
 
