@@ -10,7 +10,6 @@ import statefun_kafka as sf
 from statefun_kafka._app.declarations import wiring
 from statefun_kafka._app.module import Addresses, write
 from statefun_kafka.testing import TestKit
-from statefun_kafka.workflow import Workflow
 
 MINUTE = timedelta(minutes=1)
 
@@ -20,8 +19,8 @@ class Order:
     seen: Annotated[bool, sf.State(expire_after_write=MINUTE)] = False
 
 
-def shop(reaches=None, **settings):
-    app = sf.App("t", **settings)
+def shop(reaches=None, backlog_order="arrival"):
+    app = sf.App("t", backlog_order=backlog_order)
 
     @app.function(topic=["in", sf.Topic("row", first=True)])
     def order(ctx: sf.Context[Order], word: str) -> None:
@@ -107,23 +106,38 @@ def test_in_the_order_of_time_output_keeps_the_time_of_its_input(year, is_stated
     assert (b"statefun.kafka/timestamp" in answers[-1]) == is_stated  # Kafka would refuse a time in the future
 
 
-def test_a_workflow_keeps_the_clock():
-    app = sf.App("t", backlog_order="time")
+HELD = [
+    ("place", ". relayed . . . late", "relayed deadline late"),
+    ("place", ". . . relayed", "deadline relayed"),
+    ("place", ". relayed . . . cancel", "relayed deadline cancel"),
+    ("once", ". relayed . . . once", "relayed once"),
+]
 
-    @app.workflow(topic="in")
-    async def flow(wf: Workflow, word: str) -> None:
-        await wf.sleep(MINUTE)
-        wf.publish("out", word)
 
-    kit = TestKit(app)
-    assert after_outage(kit, "", "go . . .") == ""
-    assert play(kit, ". . .") == "go"
+@pytest.mark.parametrize("order", ["arrival", "time"])
+@pytest.mark.parametrize(("before", "during", "want"), HELD)
+def test_timers_and_expiry_wait_for_a_function_that_is_down_and_later_records_wait_for_them(order, before, during, want):
+    for seed in (None, *range(5)):
+        kit = TestKit(shop(backlog_order=order), seed=seed)
+        play(kit, before)
+        with kit.hold("t/relay"):
+            seen = play(kit, during)
+        assert f"{seen} {play(kit, '')}".strip() == want
+
+
+@pytest.mark.parametrize(("order", "at_once"), [("arrival", "early"), ("time", "")])
+def test_only_by_time_a_function_that_is_down_stops_all_records_behind_it(order, at_once):
+    kit = TestKit(shop(backlog_order=order))
+    play(kit, "place")
+    with kit.hold("t/relay"):
+        assert play(kit, "relayed . early . . late") == at_once
+    assert play(kit, "") == ("relayed deadline late" if at_once else "relayed early deadline late")
 
 
 def test_the_order_is_a_key_of_the_module():
     assert "backlogOrder: time" in write(shop(backlog_order="time"), Addresses())
     assert wiring(shop(backlog_order="time")) != wiring(shop())  # so workers notice a module from before the setting
-    assert "backlogOrder" not in write(shop(), Addresses())
+    assert "backlogOrder: arrival" in write(shop(), Addresses())
     with pytest.raises(ValueError, match='write "arrival" or "time"'):
         shop(backlog_order="event")
 

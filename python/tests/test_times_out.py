@@ -1,6 +1,7 @@
 """What times_out makes of the module."""
 
 import json
+from datetime import timedelta
 
 import pytest
 
@@ -42,6 +43,16 @@ def test_a_timeout_is_no_cycle(caplog):
     assert (reaches(app), notes_on_cycles(app)) == ({"orders": ["t/quote"]}, [])
     TestKit(app).produce("orders", "place", key="a")
     assert not caplog.records
+
+
+@pytest.mark.parametrize(("times_out", "calls"), [(["quote"], 2), (None, 1)])
+def test_only_a_timeout_fires_while_the_replier_is_down(times_out, calls):
+    kit = TestKit(shop(times_out))
+    with kit.hold("t/quote"):
+        kit.produce("orders", "place", key="a")
+        kit.advance(timedelta(days=1))
+        assert kit.calls("t/order") == calls
+    assert kit.calls("t/order") == 3 - calls
 
 
 def test_an_empty_list_keeps_the_wait():

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import datetime, timedelta
+from itertools import chain
 
 from .._app.reaches import reaches
 from .._app.topics import ingress_topics
 from .._wire.protobuf import function_head
-from ._queues import head_of
 from ._wide import WIDEST, WideCalls
-from ._worker import Unread, Waiting
+from ._worker import Unread
 
 
 class Clock(WideCalls):
@@ -22,17 +22,26 @@ class Clock(WideCalls):
         if time < timedelta():
             raise ValueError("the clock does not go back")
         end = self.now + time
-        while (first := self._next_timer()) and first.due <= end:
+        while not self._workers_are_down and (change := self._next_change()) and change <= end:
+            self._fire_timers(max(change, self.now))
+            self._resume()
+        self._fire_timers(end)
+
+    def _next_change(self) -> datetime | None:
+        return self._waits.next_change(self.now, chain((each.time for each in self._unread), (each.due for each in self._waiting)))
+
+    def _fire_timers(self, end: datetime) -> None:
+        while first := self._due_timers(end)[0]:
             self.now = max(self.now, first.due)
             self._release(first)
-            if not (following := self._next_timer()) or following.due > self.now:
+            if not self._due_timers(self.now)[0]:
                 self._deliver()
         self.now = end
 
-    def _next_timer(self) -> Waiting | None:
-        if self._workers_are_down:
-            return None
-        return next((each for each in self._waiting if head_of(each.message.target) not in self._behind), None)
+    def _deliver(self) -> None:
+        super()._deliver()
+        if self._has_answer and not self._present:
+            self._resume()
 
     @contextmanager
     def outage(self) -> Iterator[None]:
@@ -40,50 +49,78 @@ class Clock(WideCalls):
 
         At the end, the kit works off the backlog as a worker does: the rows of tables, the other records, and then the timers that are
         due. Each record sees the state that had not expired when the record was written. With backlog_order="time", all of these
-        come in the order of their times.
+        come in the order of their times. An address that asks for something there goes on only as the clock does, until the answer comes.
         """
         if self._workers_are_down:
             raise RuntimeError("the workers are down already")
-        began, self._workers_are_down = self.now, True
+        self._workers_are_down = True
         try:
             yield
         finally:
             self._workers_are_down = False
-        backlog, self._unread = self._unread, []
         if self._app.backlog_order == "time":
-            self._replay(backlog, began)
+            self._resume()
         else:
-            self._catch_up(backlog)
+            self._catch_up(self._take_unread())
 
     @contextmanager
     def _holding(self, head: bytes) -> Iterator[None]:
         """Keeps messages from a function or a step. In the order of time, those of a function become a backlog."""
-        held = self._behind if self._app.backlog_order == "time" and head in self._own else self._held
-        began = self.now
-        held.add(head)
+        is_function = head in self._own
+        if is_function:
+            self._waits.down.add(head)
+        if not is_function or self._app.backlog_order != "time":
+            self._held.add(head)
         try:
             yield
         finally:
-            held.discard(head)
-        if held is self._behind:
-            backlog, self._unread = self._unread, []
-            self._replay(backlog, began)
+            self._waits.down.discard(head)
+            self._held.discard(head)
+        if is_function and not self._workers_are_down:
+            self._resume()
         self._deliver()
 
-    def _replay(self, backlog: list[Unread], began: datetime) -> None:
-        """Goes through the time of a backlog again. Messages for a function that is still held become a backlog once more."""
+    def _take_unread(self) -> list[Unread]:
+        backlog, self._unread, self._has_answer = self._unread, [], False
+        self._waits.forget_messages()
+        return backlog
+
+    def _resume(self) -> None:
+        """Goes through all that has waited, in the order of its times. What still has to wait becomes a backlog once more."""
+        self._waits.forget_work(self.now)
+        backlog = sorted(self._take_unread(), key=lambda each: each.time)
+        if self._app.backlog_order == "time":
+            self._replay(backlog)
+            self._deliver()
+            return
+        self._deliver()
+        for each in backlog:
+            self._fire_held_timers(each.time)
+            self._read([each])
+            self._deliver()
+        self._fire_held_timers(self.now)
+
+    def _fire_held_timers(self, until: datetime) -> None:
+        """Each timer also waits for what the one before it leads to."""
+        while first := self._due_timers(until)[0]:
+            self._release(first)
+            self._deliver()
+
+    def _replay(self, backlog: list[Unread]) -> None:
+        """Goes through the time of a backlog again, while the clock stands still."""
         end = self._present = self.now
-        self.now = began
+        self.now = min([end, *(each.time for each in backlog[:1]), *(each.time for each in self._waiting)])
         try:
-            backlog, at = sorted(backlog, key=lambda each: each.time), 0
-            while at < len(backlog):
-                self.advance(max(backlog[at].time - self.now, timedelta()))
-                timer = self._next_timer()
+            at = 0
+            while at < len(backlog) and not self._has_answer:
+                self._fire_timers(max(backlog[at].time, self.now))
+                timer = self._due_timers(end)[0]
                 if not (taken := self._call_wide(backlog[at : at + WIDEST], timer.due if timer else None)):
                     self._read([backlog[at]])
                 at += taken or 1
                 self._deliver()
-            self.advance(end - self.now)
+            self._unread += backlog[at:]
+            self._fire_timers(end)
         finally:
             self.now, self._present = end, None
 

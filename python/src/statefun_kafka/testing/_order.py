@@ -27,7 +27,7 @@ class OrderWarnings:
     def __init__(self, app: App) -> None:
         self._app = app
         self._by_time = app.backlog_order == "time"
-        self._functions = {bound.name for bound in app.functions() if not bound.is_workflow}  # Workflows keep the clock.
+        self._functions = {bound.name for bound in app.functions() if not bound.is_workflow}
         self._timed: set[str] = set()
         self._is_back: dict[_Way, bool] = {}  # of all ways so far: whether the way has closed a cycle
         self._replies: dict[Address, tuple[str, datetime, datetime | None]] = {}  # the sender, the time, and the next timer

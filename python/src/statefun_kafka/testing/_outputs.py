@@ -62,18 +62,18 @@ class Outputs:
         self.records: dict[str, list[Record]] = {}
         self.requests: dict[str, list[SentRequest]] = {}
 
-    def write(self, sender: bytes, egress: str, output: bytes, time: datetime | None) -> None:
-        """Reads an output as its egress would. A record without a timestamp gets the time."""
+    def write(self, sender: bytes, egress: str, output: bytes, time: datetime | None) -> Request | None:
+        """Reads an output as its egress would, and returns it if it is a request. A record without a timestamp gets the time."""
         typename, value = read_value(output)
         if (content := request_in(self._deployment, egress, output)) is not None:
             members = msgspec.json.decode(content, type=dict[str, msgspec.Raw])
             given = {key: member for key, member in members.items() if bytes(member) != b"null"}  # which a worker takes for absent
             request = msgspec.json.decode(msgspec.json.encode(given), type=Request)
             self.requests.setdefault(egress, []).append(SentRequest(request, Address(*read_address(sender))))
-            return
+            return request
         if not typename.endswith(KAFKA_OUTPUT):
             self.records.setdefault(egress, []).append(Record("", _text_or_bytes(value)))
-            return
+            return None
         topic, key, content = record_parts(value)
         headers = read_headers(value)
         moment = next((data for name, data in headers if name == TIMESTAMP and data), None)
@@ -84,6 +84,7 @@ class Outputs:
             EPOCH + int(moment) * MILLISECOND if moment else time,
         )
         self.records.setdefault(topic, []).append(record)
+        return None
 
 
 def _text_or_bytes(data: bytes) -> str | bytes:

@@ -10,7 +10,7 @@ from .._wire.protobuf import read_address
 from ._answer import Answer, read_answer, read_lengths, write_call
 from ._maps import Rounds
 from ._queues import head_of
-from ._refusals import check_answer, check_answer_size
+from ._refusals import check_answer, check_answer_size, request_in
 from ._worker import Unread, Worker
 
 WIDEST = 8
@@ -30,7 +30,7 @@ class WideCalls(Worker):
             or not bound.offer
             or bound.batch
             or bound.maps
-            or head in self._behind
+            or self._waits.is_active
             or self._workers_are_down
         ):
             return 0
@@ -55,6 +55,8 @@ class WideCalls(Worker):
         data = self._run(body)
         whole = read_answer(data)
         if whole.missing or (self._repeat and read_answer(self._run(body)) != whole):
+            return []
+        if any(request_in(self._deployment, *each) for each in whole.outputs):  # Later records may have to wait for the answer.
             return []
         check_answer_size(self._deployment, data, len(batch))
         check_answer(self._deployment, self._names, self._app.services, target, whole)

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
-from datetime import datetime, timezone
+from datetime import datetime, timedelta, timezone
 from functools import cache, partial
 from itertools import takewhile
 from typing import Any, NamedTuple, TypeVar
@@ -18,8 +18,10 @@ from .._app.context import encode_headers
 from .._app.features import FORGET
 from .._app.messages import (
     FIRED,
+    FROM_CLOCK,
     ID,
     KEY,
+    MICROS,
     MILLISECOND,
     OFFSET,
     PARTITION,
@@ -38,6 +40,7 @@ from .._app.messages import (
 from .._app.module import required_features
 from .._app.topics import TOMBSTONE
 from .._app.types import Type, Value
+from .._app.uses_of_time import missing_order
 from .._codec.invalid import complaint
 from .._wire.maps import CHANGES, MAP
 from .._wire.protobuf import Stored, address, function_head, header, read_address, read_headers, typed_value
@@ -54,6 +57,7 @@ from ._queues import Queued, Queues, Way, head_of
 from ._refusals import WEB_CLIENTS, Deployment, Refused, check_answer, check_answer_size, check_message, check_states, within
 from ._runs import SetOrders
 from ._steps import is_stop, read_request, run_of, run_step, withdrawn_answer, withdrawn_runs
+from ._waits import LATE, Waits
 from ._web import Response
 
 T = TypeVar("T")
@@ -63,6 +67,9 @@ _MOST_CALLS = 100_000
 
 # The type of the timers of workflows.
 _WAKE = b"statefun.workflow/Wake"
+
+# The type of the answers of services and steps.
+_ANSWER = b"statefun.http/Answer"
 
 # Stands before the request for a step, which waits among the messages. No message begins so.
 _STEP = b"step"
@@ -82,10 +89,11 @@ class Waiting(NamedTuple):
     sender: bytes
     message: Delayed
     time: datetime  # its date, unless that had passed when it was sent
+    is_from_clock: bool  # so it has had its delay, also in a backlog
 
 
 class Unread(NamedTuple):
-    """A message of a backlog."""
+    """A message of a backlog, or one that waits for others."""
 
     time: datetime
     way: Way
@@ -113,6 +121,7 @@ class Worker:
     ) -> None:
         # In a zone such as Europe/Berlin, Python adds to the wall clock, and a delay of 24 hours would have 23 in spring.
         self.now = now if (offset := now.utcoffset()) is None else now.astimezone(timezone(offset))
+        self._waits = Waits()
         self._serve(app)
         self._repeat = repeat
         self._step_thread = step_thread
@@ -122,7 +131,8 @@ class Worker:
         self._held: set[bytes] = set()
         self._workers_are_down = False
         self._unread: list[Unread] = []
-        self._behind: set[bytes] = set()  # functions whose timers wait for a backlog
+        self._behind: set[bytes] = set()  # functions whose timers wait for a backlog by arrival
+        self._has_answer = False  # whether _unread has an awaited answer, which goes before all that has waited for it
         self._time: datetime | None = None  # of the message at hand
         self._present: datetime | None = None  # the clock, while self.now goes through the times of a backlog
         self._fakes: dict[str, Callable[..., Any]] = {}  # by the name of the step
@@ -141,15 +151,23 @@ class Worker:
         self._count = 0
 
     def _serve(self, app: App | official.StatefulFunctions) -> None:
+        if isinstance(app, App) and (missing := missing_order(app)):
+            raise ValueError(missing)
         self._handler = app
         self._app = app if isinstance(app, App) else App("test")  # encodes names and messages
         self._app.names_mistakes = True
         self._names = frozenset(app.names())
         self._order_warnings = OrderWarnings(self._app)
+        self._waits.serve(self._app)
         self._own = {function_head(name) for name in self._names}
         self._prefetching = {head for head, bound in self._app._functions.items() if bound.prefetch}
         self._batch_sizes = {head: bound.batch["size"] for head, bound in self._app._functions.items() if bound.batch}
         self._steps = {each.egress for each in self._app.steps.values()}
+
+    @property
+    def _clock(self) -> datetime:
+        """The clock, also while self.now goes through the times of a backlog."""
+        return self._present or self.now
 
     def _put(
         self,
@@ -194,11 +212,52 @@ class Worker:
     def _queue(self, way: Way, value: bytes, timer: Waiting | None = None) -> None:
         time = self._time or self.now
         self._count += 1
-        if self._workers_are_down or (self._app.backlog_order == "time" and head_of(way.target) in self._behind):
-            self._unread.append(Unread(time, way, value))
+        answered = None if timer or self._workers_are_down else self._end_work(way, value)
+        if answered and (answered < self.now or not self._present):
+            self._unread.insert(0, Unread(answered, way, value))  # The address goes on from that time, with what has waited.
+            self._has_answer = True
             return
+        if self._workers_are_down or (not timer and self._must_wait(way, value, time)):
+            self._unread.append(Unread(time, way, value))
+            self._waits.note_message(way.target, time)
+            return
+        if head_of(way.target) in self._waits.down:
+            self._waits.note_message(way.target, timer.time if timer else time)
         token = timer.message.token if timer and read_address(way.sender)[1] == read_address(way.target)[1] else ""
         self._queues.put(way, Queued(self._count, way.sender, value, timer.due if timer else None, token, timer.time if timer else time))
+
+    def _end_work(self, way: Way, value: bytes) -> datetime | None:
+        """If a message answers what its receiver has asked in a backlog, this gives the time that the receiver has reached."""
+        if not self._waits.is_asking(way.target) or not (way.sender or read_value(value)[0] == _ANSWER):
+            return None
+        return self._waits.end_work(way.target, way.sender, self._clock)
+
+    def _must_wait(self, way: Way, value: bytes, time: datetime) -> bool:
+        if not self._waits.is_active:
+            return False
+        _, timers = self._due_timers(time)
+        if self._app.backlog_order == "time":
+            is_record = not way.sender and MessageInfo("", value).topic is not None
+            return self._waits.holds_by_time(way, time, is_record, timers, self._clock)
+        return self._waits.holds_by_arrival(way.target, time, timers, partial(self._expiries, way.target))
+
+    def _expiries(self, target: bytes, after: datetime) -> list[datetime]:
+        """When the states and the maps of an address next lose a value."""
+        states = (self._states.get((target, name)) for name in self._specs.get(head_of(target), ()))
+        return [each.expires for each in states if each and each.expires and each.expires > after] + self._maps.next_expiries(target, after)
+
+    def _due_timers(self, until: datetime) -> tuple[Waiting | None, dict[bytes, datetime]]:
+        """The first timer up to a time that may fire, and the dates of the held timers before it, by their receivers."""
+        held: dict[bytes, datetime] = {}
+        for each in takewhile(lambda each: each.due <= until, () if self._workers_are_down or self._has_answer else self._waiting):
+            if not self._holds_timer(each, held):
+                return each, held
+            held.setdefault(each.message.target, each.due)
+        return None, held
+
+    def _holds_timer(self, timer: Waiting, earlier: dict[bytes, datetime]) -> bool:
+        target = timer.message.target
+        return head_of(target) in self._behind or self._waits.holds_timer(target, timer.due, timer.is_from_clock, earlier, self._clock)
 
     @contextmanager
     def _at_time(self, time: datetime) -> Iterator[None]:
@@ -258,9 +317,7 @@ class Worker:
         errors: list[Exception] = []
         while batch:
             first = batch[0].time
-            states = (self._states.get((target, name)) for name in self._specs.get(head_of(target), ()))
-            times = [each.expires for each in states if each and each.expires and each.expires > first]
-            expiry = min(times + self._maps.next_expiries(target, first), default=None)
+            expiry = min(self._expiries(target, first), default=None)
             size = next((at for at, each in enumerate(batch) if expiry and each.time >= expiry), len(batch))
             if self._app.backlog_order == "time" and any(not each.sender and MessageInfo("", each.value).topic for each in batch[:size]):
                 self._order_warnings.note_record(Address(*read_address(target)), first)
@@ -280,8 +337,8 @@ class Worker:
                 self._complete(self._attempt(output))
             answer, error = self._complete(self._attempt(output))
             refuse_other_loop(error)
-        id = f"test/{self._count + 1}"
-        self._put(*read_address(request.sender), answer, None, None, id, topic=id)  # The answers of steps have no order.
+        id = f"test/{self._count + 1}"  # It is the topic too, because the answers of steps have no order.
+        self._put(*read_address(request.sender), answer, None, None, id, topic=id, written=self._clock)
 
     async def _attempt(self, request: bytes) -> tuple[Answer, str]:
         work = run_step(self._app, request, self._fakes)
@@ -291,7 +348,7 @@ class Worker:
         """The value of a message. As a worker does, the kit tells a workflow when its timer was due and when it fired."""
         if message.due is None or read_value(message.value)[0] != _WAKE:
             return message.value
-        return message.value + header(FIRED, b"%d %d" % (milliseconds(message.due), milliseconds(self.now)))
+        return message.value + header(FIRED, b"%d %d" % (milliseconds(message.due), milliseconds(self._clock)))
 
     def _process(self, target: bytes, batch: list[tuple[bytes, bytes]]) -> list[Exception]:
         """Delivers a batch, and returns the errors of its invalid messages. After a read has cut the batch, the calls grow again."""
@@ -358,7 +415,7 @@ class Worker:
             check_answer(self._deployment, self._names, self._app.services, target, answer._replace(outputs=outputs))
         if is_batch or not isinstance(self._handler, App):
             answer = _identified(answer, MessageInfo(read_address(target)[0], batch[0][1]))
-        self._apply(target, specs, answer)
+        self._apply(target, specs, answer, any(not sender and read_value(value)[0] == _ANSWER for sender, value in batch))
         if answer.states.get(b"journal") and (workflow := self._workflow(target)):
             self._set_orders.check(workflow, read_address(target)[1], partial(self._stored, target))
 
@@ -391,9 +448,10 @@ class Worker:
             return None
         return state.value
 
-    def _apply(self, target: bytes, specs: dict[bytes, tuple[str, Expiration]], answer: CallAnswer) -> None:
+    def _apply(self, target: bytes, specs: dict[bytes, tuple[str, Expiration]], answer: CallAnswer, is_answered: bool = False) -> None:
         """Does what an answer asks for. The tokens are looked at first, because a worker rejects the whole answer."""
-        waiting = self._timers(target, answer)
+        waiting = self._timers(target, answer, is_answered)
+        written = self._clock if self._is_workflow(target) else self.now
         self._waiting = waiting
         self._watch_order(target, answer)
         for delayed in answer.delayed:
@@ -406,10 +464,10 @@ class Worker:
         for name, (_, expiration) in specs.items():
             state = self._states.get((target, name))
             if expiration.mode == 2 and state is not None and self._stored(target, name) is not None:
-                state.expires = self.now + expiration.milliseconds * MILLISECOND
+                state.expires = written + expiration.milliseconds * MILLISECOND
         for name, value in answer.states.items():
             expiration = specs[name][1]
-            expires = self.now + expiration.milliseconds * MILLISECOND if value and expiration.mode else None
+            expires = written + expiration.milliseconds * MILLISECOND if value and expiration.mode else None
             if value is None:
                 self._delete(target, name)
             elif value[0].startswith(CHANGES.encode()):
@@ -422,11 +480,20 @@ class Worker:
         for message in answer.messages:
             self._route(target, message.target, message.value)
         for past in [each for each in takewhile(lambda each: each.due <= self.now, waiting) if _needs_no_advance(each.message)]:
-            if head_of(past.message.target) not in self._behind:
+            if not self._holds_timer(past, self._due_timers(past.due)[1]):
                 self._release(past)
-        for egress, output in answer.outputs:
-            self._write(target, egress, output)
+        requests = sum(self._write(target, egress, output) for egress, output in answer.outputs)
+        if self._clock - self.now > LATE:
+            self._begin_work(target, answer, requests)
         self._withdrawn |= {(target, run): self._count for run in withdrawn_runs(answer.states.get(b"ended"))}
+
+    def _begin_work(self, target: bytes, answer: CallAnswer, requests: int) -> None:
+        """Notes what a call in a backlog by time has asked of others."""
+        delay = min((each.milliseconds for each in answer.delayed if each.target == target), default=0) * MILLISECOND
+        others = [each.target for each in answer.messages if each.target != target and each.target not in self._responses]
+        repliers = [head_of(each) for each in others if self._is_workflow(target) or self._waits.times_out(target, each)]
+        for replier in [b""] * requests + repliers:
+            self._waits.begin_work(target, replier, self.now, self._clock, delay)
 
     def _watch_order(self, sender: bytes, answer: CallAnswer) -> None:
         for delayed in answer.delayed:
@@ -440,13 +507,12 @@ class Worker:
         self._states.pop((target, name), None)
         self._maps.clear(target, name)
 
-    def _timers(self, target: bytes, answer: CallAnswer) -> list[Waiting]:
-        """The delayed messages after an answer."""
+    def _timers(self, target: bytes, answer: CallAnswer, is_answered: bool = False) -> list[Waiting]:
+        """The delayed messages after an answer. Is_answered says that a message of its call was the answer of a service."""
         if not answer.delayed:
             return self._waiting
         waiting, id, named = list(self._waiting), read_address(target)[1], {each.token for each in answer.delayed if each.token}
         tokens = {each.message.token: each for each in waiting if each.message.token in named and read_address(each.sender)[1] == id}
-        sent = self._present if self._present and self._is_workflow(target) else self.now  # Workflows keep the clock.
         for delayed in answer.delayed:
             if delayed.forgets:
                 waiting = [each for each in waiting if not each.sender == each.message.target == target]
@@ -462,19 +528,38 @@ class Worker:
                     "waits: a worker rejects the call. Cancel the token first"
                 )
             self._count += 1
-            due = sent + delayed.milliseconds * MILLISECOND if delayed.due is None else _date(delayed.due, delayed.value)
-            tokens[delayed.token] = Waiting(due, self._count, target, delayed, max(due, self._time or self.now))
+            tokens[delayed.token] = self._timer(target, delayed, answer, is_answered)
             insort(waiting, tokens[delayed.token])
         return waiting
 
-    def _write(self, sender: bytes, egress: str, output: bytes) -> None:
+    def _timer(self, sender: bytes, delayed: Delayed, answer: CallAnswer, is_answered: bool) -> Waiting:
+        """In a backlog by time, a delay counts from the time of the message at hand, unless it awaits what happens outside only now."""
+        delay, start = delayed.milliseconds * MILLISECOND, self.now
+        if delayed.due is not None:
+            due = _date(delayed.due, delayed.value)
+            return Waiting(due, self._count, sender, delayed, max(due, self._time or self.now), is_from_clock=False)
+        if FROM_CLOCK in dict(read_headers(delayed.value)):
+            start = self._clock
+            delayed = delayed._replace(value=_sent_for(delayed.value, start + delay))
+        elif self._present and self._is_workflow(sender):
+            start = self._clock
+            if delayed.token and delay and not answer.messages and not answer.outputs:
+                start = min(start, max(self.now, _time_of_run(delayed.value, delay)))
+        elif is_answered:
+            start = self._clock
+        return Waiting(start + delay, self._count, sender, delayed, start + delay, is_from_clock=self._clock - start <= LATE)
+
+    def _write(self, sender: bytes, egress: str, output: bytes) -> bool:
+        """Returns whether the sender will get an answer."""
         if egress in self._steps and is_stop(output):
             self._withdrawn[sender, read_request(output).key.encode()] = self._count
-        elif egress in self._steps:  # Each request has an address of its own, because steps run side by side.
+            return False
+        if egress in self._steps:  # Each request has an address of its own, because steps run side by side.
             self._queue(Way(address(function_head(egress), str(self._count)), sender), _STEP + output)
-        else:
-            keeps_time = self._app.backlog_order == "time" and not self._is_workflow(sender)
-            self._outputs.write(sender, egress, output, self.now if keeps_time else None)
+            return True
+        keeps_time = self._app.backlog_order == "time" and not self._is_workflow(sender)
+        request = self._outputs.write(sender, egress, output, self.now if keeps_time else None)
+        return request is not None and request.answer
 
     def _is_workflow(self, target: bytes) -> bool:
         bound = self._app._functions.get(head_of(target))
@@ -484,6 +569,17 @@ class Worker:
 def _date(due: int, value: bytes) -> datetime:
     """The date of a message with its microseconds, so that a test which advances to that date gets the message."""
     return MessageInfo("", b"", [(SENT, b"%d" % due), *read_headers(value)]).timestamp
+
+
+def _time_of_run(wake: bytes, delay: timedelta) -> datetime:
+    """The wf.now() at which a workflow has set a timer."""
+    return MessageInfo("", b"", read_headers(wake)).timestamp - delay
+
+
+def _sent_for(value: bytes, due: datetime) -> bytes:
+    """A message whose delay counts from the clock, as a worker delivers it: with its date as its time."""
+    kept = b"".join(header(*each) for each in read_headers(value) if each[0] not in (FROM_CLOCK, SENT, MICROS))
+    return typed_value(*read_value(value)) + kept + exact_time(microseconds(due)) + header(SENT, b"%d" % milliseconds(due))
 
 
 def _needs_no_advance(message: Delayed) -> bool:
