@@ -11,7 +11,7 @@ from statefun_kafka.workflow import Cancel, Failed, Result, Status, Workflow
 SHOP = "http://127.0.0.1:8001"
 PROMPT = "You are a support agent. Look an order up before you refund it."
 
-app = sf.App("support")
+app = sf.App("support", backlog_order="arrival")  # a person answers what the run has shown, which takes real time
 client = openai.OpenAI(base_url="http://127.0.0.1:8001/v1", api_key="mock", max_retries=0, timeout=90)
 
 

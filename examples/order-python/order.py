@@ -59,7 +59,7 @@ class Order:
     cents: int = 0
 
 
-@app.function(topic="orders")
+@app.function(topic="orders", times_out=["stock", "card"])  # TooLate fires also while these fail
 async def order(ctx: sf.Context[Order], message: Place | Reserved | Charged | TooLate) -> None:
     """One address for each order."""
     state = ctx.state

@@ -6,7 +6,7 @@ from datetime import timedelta
 import statefun_kafka as sf
 from statefun_kafka.workflow import Cancel, Cancelled, Failed, Failure, Result, Status, Workflow
 
-app = sf.App("travel")
+app = sf.App("travel", backlog_order="arrival")  # a person approves what the run has shown, which takes real time
 bank = app.service("bank", url="${BANK_URL:-http://127.0.0.1:8001/}")
 
 

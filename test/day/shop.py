@@ -34,7 +34,7 @@ DATABASE = {"HOST": "127.0.0.1", "PORT": os.environ["DATABASE_PORT"], "USER": "p
 settings.configure(DATABASES={"default": {"ENGINE": "django.db.backends.postgresql", **DATABASE}})
 django.setup()
 
-app = sf.App("shop")
+app = sf.App("shop", backlog_order="arrival")
 
 
 def effect(step: str, order: str, **amounts: int) -> None:

@@ -19,7 +19,9 @@ func TestPythonPackagesReadEachOthersValues(t *testing.T) {
 // TestWorkflowsGoOnWithAnotherPythonPackage runs the saga of the release, whose calls go partly to the package of the release and partly to today's.
 func TestWorkflowsGoOnWithAnotherPythonPackage(t *testing.T) {
 	sources, saga := releasedPackage(t), previousFiles(t)["examples/trip-python/trip.py"]
-	sources["trip_today.py"], sources["trip_released.py"] = saga, asReleased(saga)
+	sources["trip_released.py"] = asReleased(saga)
+	// The changelog's step: today's package refuses a workflow with a topic and without an order.
+	sources["trip_today.py"] = strings.Replace(saga, `sf.App("travel")`, `sf.App("travel", backlog_order="arrival")`, 1)
 	must(t, sdks.Pytest(t.Context(), pythonToday(t, sources.write(t)), "python", t.TempDir(), "test_workflows.py"))
 }
 

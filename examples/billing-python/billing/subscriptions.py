@@ -31,7 +31,8 @@ class EndPeriod:
     due: datetime
 
 
-@app.function(topic="usage", web=[Subscribe, Cancel], read=["plan", "due", "units", "unpaid"])
+# With times_out, months end also while an invoice is stuck.
+@app.function(topic="usage", web=[Subscribe, Cancel], read=["plan", "due", "units", "unpaid"], times_out=[invoices.invoicing])
 async def subscription(ctx: sf.Context[Subscription], message: Usage | Subscribe | Cancel | EndPeriod | InvoiceChanged) -> None:
     state = ctx.state
     match message:

@@ -10,7 +10,7 @@ import statefun_kafka as sf
 INPUT, OUTPUT, TARGET = (os.environ[f"BENCH_{name}"] for name in ("IN", "OUT", "TARGET"))
 SHAPE = TARGET.removesuffix("-time")
 
-app = sf.App("bench", backlog_order="time") if TARGET.endswith("time") else sf.App("bench")
+app = sf.App("bench", backlog_order="time" if TARGET.endswith("time") else "arrival")
 
 WITHIN = timedelta(minutes=10)
 

@@ -9,7 +9,7 @@ import statefun_kafka as sf
 INPUT, OUTPUT = os.environ["BENCH_IN"], os.environ["BENCH_OUT"]
 SIZE = timedelta(milliseconds=int(os.environ["BENCH_TARGET"].removeprefix("window-")))
 
-app = sf.App("bench", backlog_order="time") if os.environ["BENCH_SCENARIO"].endswith("-time") else sf.App("bench")
+app = sf.App("bench", backlog_order="time" if os.environ["BENCH_SCENARIO"].endswith("-time") else "arrival")
 
 
 @dataclass

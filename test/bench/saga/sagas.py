@@ -14,7 +14,7 @@ sys.path.insert(0, str(Path(__file__).parents[3] / "examples" / "order-python"))
 from order import TIME_LIMIT, Charge, Charged, Place, Refund, Release, Reserve, Reserved, card, stock
 from order import app as by_hand
 
-as_workflow = sf.App("shop")
+as_workflow = sf.App("shop", backlog_order="arrival")
 for bound in by_hand.functions():
     if bound.name in (stock.name, card.name):
         as_workflow.function(bound.call)

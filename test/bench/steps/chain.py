@@ -9,7 +9,7 @@ import statefun_kafka as sf
 from statefun_kafka._serve.server import listen, run
 from statefun_kafka.workflow import Workflow
 
-app = sf.App("steps")
+app = sf.App("steps", backlog_order="arrival")
 options = argparse.Namespace()
 
 

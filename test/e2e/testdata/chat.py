@@ -11,7 +11,7 @@ from statefun_kafka.workflow import Workflow
 
 PREFIX = os.environ["TOPIC_PREFIX"]
 
-app = sf.App("chats")
+app = sf.App("chats", backlog_order="arrival")
 
 
 @dataclass

@@ -7,7 +7,7 @@ import statefun_kafka as sf
 from statefun_kafka.workflow import Workflow
 
 NAME, IS_NEW = os.environ["APPLICATION"], os.environ["RELEASE"] == "2"
-app = sf.App(NAME)
+app = sf.App(NAME, backlog_order="arrival")
 
 
 @dataclass

@@ -13,7 +13,7 @@ from statefun_kafka._app import capacity
 from statefun_kafka.workflow import Failed, Workflow
 
 PREFIX = os.environ["TOPIC_PREFIX"]
-app = sf.App("jobs")
+app = sf.App("jobs", backlog_order="arrival")
 capacity.GRACE = 0.1
 
 

@@ -13,7 +13,7 @@ from statefun_kafka.workflow import Workflow
 PREFIX = os.environ["TOPIC_PREFIX"]
 STEPS = os.environ["STEPS_FOLDER"]
 
-app = sf.App("office")
+app = sf.App("office", backlog_order="arrival")
 
 
 @dataclass

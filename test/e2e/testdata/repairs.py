@@ -10,7 +10,7 @@ from statefun_kafka.workflow import Failed, Workflow
 
 PREFIX, FOLDER = os.environ["TOPIC_PREFIX"], Path(os.environ["STEPS_FOLDER"])
 
-app = sf.App("repairs")
+app = sf.App("repairs", backlog_order="arrival")
 
 
 @dataclass

@@ -7,7 +7,7 @@ from datetime import datetime, timedelta
 import statefun_kafka as sf
 
 NAME = os.environ["APPLICATION"]
-app = sf.App(NAME)
+app = sf.App(NAME, backlog_order="arrival")
 
 
 @dataclass

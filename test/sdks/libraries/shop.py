@@ -17,7 +17,7 @@ DATABASE = {"ENGINE": "django.db.backends.postgresql", "HOST": "127.0.0.1", "POR
 django.conf.settings.configure(DATABASES={"default": DATABASE, "persistent": DATABASE | {"CONN_MAX_AGE": None}})
 django.setup()
 
-app = sf.App("shop")
+app = sf.App("shop", backlog_order="arrival")
 
 
 class Database(models.Model):
