@@ -35,10 +35,10 @@ func TestThePartsOfTheManualStayWithinTheirBudgets(t *testing.T) {
 		{"the pages on upgrades and old data", upgradePage + " " + journalsPage, 2_300},
 		{"the other pages of the reference", "docs/reference/*.md", 56_600},
 		{"the contract for SDKs", "docs/internals/sdk.md docs/internals/many-calls.md", 6_650},
-		{"the details behind the reference", detailPages, 12_950},
+		{"the details behind the reference", detailPages, 12_750},
 		{"the pages for contributors", "CONTRIBUTING.md docs/internals/*.md", 12_100},
 		{"the guides", "docs/*.md", 51_200},
-		{"the entries of the changelog", "CHANGELOG.md", 1_650},
+		{"the entries of the changelog", "CHANGELOG.md", 1_600},
 	} {
 		words := 0
 		for _, file := range tracked(t, strings.Fields(part.patterns)...) {
