@@ -3,6 +3,7 @@ package horizon
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
@@ -55,19 +56,24 @@ func (o *arrivalOrder) laneHindrances(worker string) (list []control.Hindrance) 
 		if !o.isLong(since) {
 			who, since = "expired states on worker "+worker+" wait", o.expiryHeldSince(l, func(fn protocol.TypeName) bool { return o.Lane(fn) == l.number })
 		}
-		behind := o.prover.awaitedBy(&l.series)
-		if !o.isLong(since) || len(behind) == 0 {
+		behind, onward := o.prover.awaitedBy(&l.series), l.isHeldOnward(o.now)
+		if !o.isLong(since) || len(behind) == 0 && !onward {
 			continue
 		}
-		if l.failure != nil {
+		if l.failure != nil && len(behind) > 0 {
 			list = append(list, unknownOffsets(who, behind, l.failure, since))
 			continue
 		}
-		awaited, until := "records in "+name(behind), "records are read"
-		if fn := l.awaitedFunction(); fn.Name != "" {
+		var awaited, until string
+		switch fn := l.awaitedFunction(); {
+		case fn.Name != "":
 			awaited, until = "messages of "+fn.String(), "are processed, or at once if their function names it in "+o.adviser.timesOutKey(fn)
-		} else if l.through != nil {
-			until = "records are processed"
+		case onward:
+			awaited, until = "timers and messages of "+strings.Join(o.awaitedFunctions(l), ", "), "are processed"
+		case l.through != nil:
+			awaited, until = "records in "+name(behind), "records are processed"
+		default:
+			awaited, until = "records in "+name(behind), "records are read"
 		}
 		list = append(list, control.Hindrance{
 			Kind: control.HindranceTimersWait, What: who + " for earlier " + awaited, Since: &since, Awaits: o.awaitedFunctions(l),

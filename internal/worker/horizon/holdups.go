@@ -77,10 +77,11 @@ func (o *arrivalOrder) timersHeldSince(l *horizon) (since time.Time) {
 
 // expiryHeldSince returns since when an expiry of some functions waits for their lane, or the zero time.
 func (o *arrivalOrder) expiryHeldSince(l *horizon, of func(protocol.TypeName) bool) (none time.Time) {
-	if !l.expires || len(l.proofs) == 0 {
-		return none
-	}
-	if since := o.expiredSince(of); !since.IsZero() {
+	switch since := o.expiredSince(of); {
+	case !l.expires || since.IsZero():
+	case l.isHeldOnward(o.now):
+		return latest(latest(since, o.resetAt), time.UnixMilli(l.upTo))
+	case len(l.proofs) > 0:
 		return latest(since, l.proofs[0].at)
 	}
 	return none

@@ -459,8 +459,10 @@ func (c *Control) functionsNow(of func(protocol.TypeName) *control.Function) {
 				f.OldestInput = earlierMillis(f.OldestInput, t.Ordering.Oldest(fn))
 			}
 		})
+		for fn, held := range t.Timers.AllHeldMessages() {
+			of(fn).HeldMessages += held
+		}
 	}
-	c.countHeld(m, of)
 	for fn := range m.Batches() {
 		of(fn).WaitsAt = waitsAt(c, fn)
 	}

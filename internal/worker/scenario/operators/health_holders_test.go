@@ -88,6 +88,8 @@ func (s *heldShop) answer(ctx context.Context, c *lab.Call, r *lab.Reply) error 
 		case s.fixed.Load():
 		case string(a) == "fail":
 			return lab.ErrStatus(500)
+		case string(a) == "hang later":
+			r.Delay(c.Target, "hang", 1000, "")
 		case string(a) == "hang":
 			<-ctx.Done()
 			return ctx.Err()
@@ -199,6 +201,15 @@ func TestStatusNamesOneAddressOfAFunctionThatIsDown(t *testing.T) {
 		if len(list) != 1 || !strings.HasPrefix(list[0].Address, "test/g/k") || !strings.HasPrefix(list[0].Advice, "Fix the endpoint") || !s.isAlerted() {
 			t.Errorf("want one problem that blames the endpoint, got %+v", list)
 		}
+	})
+}
+
+// No offset waits for a message that was delayed, so the wait is found in another way.
+func TestStatusNamesAnAddressThatHangsInADelayedMessage(t *testing.T) {
+	inHeldShops(t, "", func(_ *testing.T, s *heldShop) {
+		s.tellHolder("hang later")
+		time.Sleep(time.Until(s.Order(s.order)) + 9*time.Second)
+		s.expectNamed("holds timers of test/f", "hang")
 	})
 }
 
