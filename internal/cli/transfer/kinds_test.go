@@ -275,10 +275,32 @@ func (s *stocked) stock(look func()) {
 	for _, key := range [][]byte{cleared.Keys().Row("ulysses"), cleared.MarkKey()} {
 		s.produce(changelog.Encode("app-changelog", router.Partition("shelf", 4), state.Row{Key: key, Value: state.AppendEntry(nil, state.Entry{Expires: s.stopped})}))
 	}
+	s.leaveWaits()
 	// So another worker leaves an answer for the owner of the request.
 	request := protocol.Address{Type: protocol.TypeName{Namespace: protocol.HTTPNamespace, Name: *s.asker.Load()}, ID: "mailed"}
 	key, value := router.Encode(protocol.Envelope{Target: request, Invocation: protocol.AppendInvocation(nil, nil, protocol.AppendTypedValue(nil, "t/Command", []byte("77")))})
 	s.produce(&kgo.Record{Topic: "app-mailbox", Partition: router.Partition(request.ID, 4), Key: key, Value: value})
+}
+
+// leaveWaits adds what a worker leaves that stops while timers wait. The formats are stored ones.
+func (s *stocked) leaveWaits() {
+	s.t.Helper()
+	held := functionAt("held")
+	put := func(key, value []byte) {
+		s.produce(changelog.Encode("app-changelog", router.Partition(held.ID, 4), state.Row{Key: key, Value: value}))
+	}
+	timer := func(seq uint64, token string, to protocol.Address, caller *protocol.Address) {
+		e := protocol.Envelope{Target: to, Invocation: protocol.AppendInvocation(nil, caller, protocol.AppendTypedValue(nil, "t/Command", []byte(`"late"`)))}
+		put(state.TimerKey(s.stopped.UnixMilli(), seq), state.AppendTimer(nil, state.Timer{Sender: held.ID, Token: token, Envelope: protocol.AppendEnvelope(nil, e)}))
+	}
+	at := func(namespace, name string) protocol.Address {
+		return protocol.Address{Type: protocol.TypeName{Namespace: namespace, Name: name}, ID: held.ID}
+	}
+	timer(1, "statefun.behind/1", held, nil)
+	timer(2, "statefun.barrier/", at(protocol.HTTPNamespace, "barrier notice"), &held)
+	never := state.AppendExpiry(nil, state.Expiry{At: time.UnixMilli(1 << 62)})
+	put(state.ExpiryKey(at("statefun-kafka/held", "since"), fmt.Sprint(s.stopped.UnixMilli())), never)
+	put(state.ExpiryKey(at("statefun-kafka/asked", "t/f"), `1 2000 "t/g"`), never)
 }
 
 // handling says what becomes of a kind of row of the stocked application.
@@ -349,7 +371,12 @@ var handlings = map[task.RowKind]handling{
 	task.RowEntry: {rows: 2, exported: "1 entry of a map exported",
 		shown:  map[string]string{"state get t/f/shelf books": "emma", "/address?function=t/f&id=shelf": "books"},
 		goesOn: func(s *stocked) { s.shows("state get t/f/shelf books --key emma", "lent") }},
-	task.RowMapMark: {rows: 1, exempt: "it only tells the sweep of entries that nobody can read"},
+	task.RowHeldMessage: {rows: 1, exported: "messages that are held behind timers (1)", exempt: "the scenario tests of operators show it",
+		goesOn: func(s *stocked) { s.hears.Await(s.t, "held late 1") }},
+	task.RowNotice:    {rows: 1, exempt: "it only stands for a delayed message that is shown with its sender"},
+	task.RowHeldSince: {rows: 1, exempt: "it only tells the next owner which timers have waited"},
+	task.RowQuestion:  {rows: 1, exempt: "it only tells the next owner that a timeout waits for an answer"},
+	task.RowMapMark:   {rows: 1, exempt: "it only tells the sweep of entries that nobody can read"},
 }
 
 func TestEachKindOfRowIsHandledOrExempt(t *testing.T) {
@@ -466,7 +493,7 @@ func testAnExportNamesEachKindOfRowThatItLeavesOut(t *testing.T) {
 	for _, h := range handlings {
 		clitest.Has(t, out, h.exported)
 	}
-	clitest.Has(t, s.offline("state", "export", file, "--output", "json"), `"waitingInputs": 2`, `"delayedMessages": 2`, `"undeliveredOutput": 2`, `"kind": "web-ended"`)
+	clitest.Has(t, s.offline("state", "export", file, "--output", "json"), `"waitingInputs": 3`, `"delayedMessages": 2`, `"undeliveredOutput": 2`, `"kind": "web-ended"`)
 
 	// An import into the same application leaves all other rows alone, also if an older version has exported a request as a state.
 	lines, err := os.ReadFile(file)
@@ -481,5 +508,5 @@ func testAnExportNamesEachKindOfRowThatItLeavesOut(t *testing.T) {
 	s.goOn()
 
 	s.lose("app-mailbox")
-	clitest.Has(t, s.offline("state", "export", file), "8 states and 1 entry of a map exported", "it is unknown how many messages wait in the mailbox")
+	clitest.Has(t, s.offline("state", "export", file), "9 states and 1 entry of a map exported", "it is unknown how many messages wait in the mailbox")
 }
