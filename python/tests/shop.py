@@ -7,7 +7,7 @@ from typing import Annotated
 
 import statefun_kafka as sf
 
-app = sf.App("shop")
+app = sf.App("shop", backlog_order="arrival")
 
 
 @dataclass
@@ -70,7 +70,7 @@ class Order:
 bank: sf.Function[Charge] = sf.Function("bank/card")
 
 
-@app.function(topic="orders")
+@app.function(topic="orders", times_out=["stock"])
 async def order(ctx: sf.Context[Order], message: str | Taken | Paid | TooLate) -> None:
     """An order of one article: it takes the article, then the money, in a minute altogether."""
     state = ctx.state

@@ -19,7 +19,7 @@ from statefun_kafka.workflow import Failed, Workflow
 from statefun_kafka.workflow._address.replies import TOO_MANY_CALLERS
 from statefun_kafka.workflow._format.failures import failure_of, without_values
 
-app = sf.App("shop")
+app = sf.App("shop", backlog_order="arrival")
 
 
 @dataclass

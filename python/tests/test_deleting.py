@@ -17,7 +17,7 @@ from statefun_kafka.testing import Record, TestKit
 from statefun_kafka.workflow import Workflow
 
 HOUR = timedelta(hours=1)
-app = sf.App("test")
+app = sf.App("test", backlog_order="arrival")
 
 
 @dataclass

@@ -13,7 +13,7 @@ import statefun_kafka as sf
 from statefun_kafka._app.module import Addresses, write
 from statefun_kafka.testing import Deployment, TestKit
 
-app = sf.App("shop")
+app = sf.App("shop", backlog_order="arrival")
 bank = app.service(
     "bank",
     url="${BANK_URL}",

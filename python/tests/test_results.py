@@ -31,7 +31,7 @@ class Count:
 
 def play(kind: str, code: Code) -> list[str]:
     """Has the code called twice, and returns what it has published."""
-    app = sf.App("t")
+    app = sf.App("t", backlog_order="arrival")
     context, message = sf.Context[Seen] if kind == "map" else sf.Context, sf.Window[Count] if kind == "window" else str
     code.__annotations__ = {"ctx": context, "message": message}
     (app.window("f", topic="in", size=timedelta(seconds=1)) if kind == "window" else app.function("f", topic="in"))(code)

@@ -147,7 +147,7 @@ class Balance:
 
 
 def test_a_window_subtracts_a_refund():
-    app = sf.App("shop", registry=REGISTRY)
+    app = sf.App("shop", registry=REGISTRY, backlog_order="arrival")
 
     @app.window(topic="in", size=timedelta(hours=1))
     def balance(ctx: sf.Context, window: sf.Window[Balance]) -> None:
@@ -162,7 +162,7 @@ def test_a_window_subtracts_a_refund():
 
 @pytest.mark.parametrize(("value", "started"), [(Refunded(5, "late"), Refunded(5, "late")), ({"cents": 5, "reason": "late"}, Paid(5))])
 def test_a_replay_gets_the_class_with_which_the_run_has_begun(value, started):
-    app, got = sf.App("shop", registry=REGISTRY), []
+    app, got = sf.App("shop", registry=REGISTRY, backlog_order="arrival"), []
 
     @app.workflow(topic="in")
     async def booking(wf: Workflow, start: Paid | Refunded) -> None:
@@ -226,7 +226,8 @@ def test_a_first_class_without_fields_keeps_the_records_that_it_reads():
 
 
 def test_all_kinds_of_functions_tell_the_classes_of_one_schema_apart():
-    app, got = sf.App("shop", registry=REGISTRY), {"batch": [], "window": [], "start": [], "signal": [], "forward": []}
+    app = sf.App("shop", registry=REGISTRY, backlog_order="arrival")
+    got = {"batch": [], "window": [], "start": [], "signal": [], "forward": []}
 
     @app.batch(topic="in")
     def store(ctx: sf.Context, records: list[sf.Record[Charged | Refunded]]) -> None:

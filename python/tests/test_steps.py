@@ -108,7 +108,7 @@ def test_busy_counts_no_attempt_and_failed_keeps_its_class():
 
 def test_a_step_is_a_request_and_so_begins_after_the_commit(monkeypatch):
     answers, ran = [], []
-    monkeypatch.setattr(TestKit, "_apply", lambda kit, target, specs, answer: answers.append(answer))  # as if the worker had died
+    monkeypatch.setattr(TestKit, "_apply", lambda kit, target, specs, answer, _: answers.append(answer))  # as if the worker had died
     play(program(lambda: ran.append(1))[0])
     assert (ran, [(each.messages, [egress for egress, _ in each.outputs]) for each in answers]) == ([], [([], ["t/step.ask"])])
 

@@ -70,7 +70,7 @@ def test_unclear_types_are_refused(keys, annotation, text):
 
 
 def cancelling(classes=None, **inputs):
-    app = sf.App("shop")
+    app = sf.App("shop", backlog_order="arrival")
 
     @app.workflow(topic=sf.Topic("in", classes, type_field="type"), signals=Cancelled, **inputs)
     async def order(wf: Workflow, start: Placed) -> None:

@@ -249,7 +249,7 @@ def test_a_wrong_topic_is_refused(keys, annotation, text):
 
 
 def ordering(origins=(), **inputs):
-    app = sf.App("shop", origins=origins)
+    app = sf.App("shop", origins=origins, backlog_order="arrival")
 
     @app.workflow(**inputs)
     async def order(wf: Workflow, start: Order) -> None:

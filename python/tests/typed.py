@@ -9,7 +9,7 @@ from statefun_kafka.client import AsyncClient, Client
 from statefun_kafka.testing import AsyncTestKit, TestKit
 from statefun_kafka.workflow import Cancel, Done, Result, Status, Workflow
 
-app = sf.App("example")
+app = sf.App("example", backlog_order="arrival")
 
 
 @dataclass

@@ -32,7 +32,7 @@ class EndPeriod:
 
 
 # With times_out, months end also while an invoice is stuck.
-@app.function(topic="usage", web=[Subscribe, Cancel], read=["plan", "due", "units", "unpaid"], times_out=[invoices.invoicing])
+@app.function(topic="usage", web=[Subscribe, Cancel], read=["plan", "due", "units", "unpaid"], times_out=["invoicing"])
 async def subscription(ctx: sf.Context[Subscription], message: Usage | Subscribe | Cancel | EndPeriod | InvoiceChanged) -> None:
     state = ctx.state
     match message:
