@@ -2,6 +2,7 @@
 
 import dataclasses
 import enum
+import inspect
 import os
 import pickle
 import sqlite3
@@ -23,7 +24,8 @@ RECORDING = bool(os.environ.get("RECORDING"))
 SOON, CENTURY = timedelta(minutes=2), timedelta(days=36500)
 MOMENT = datetime(2026, 1, 31, 10, 0, 4, 120_000, tzinfo=UTC)
 
-app = sf.App("py", **({"backlog_order": "arrival"} if RELEASE >= 9 else {}))
+# Today's SDK needs the order for each archive, and the SDKs of early releases do not know it.
+app = sf.App("py", **({"backlog_order": "arrival"} if "backlog_order" in inspect.signature(sf.App).parameters else {}))
 bank = app.service("bank", url="http://bank.invalid/", max_attempts=1000, give_up_after=CENTURY) if RELEASE >= 4 else "plain/bank"
 
 
