@@ -62,7 +62,7 @@ func ExampleIn_debezium() {
 
 // Keys and values have schemas in a registry.
 func ExampleOptions_registry() {
-	k := sftest.New(nil, sf.New("events", sf.Options{Registry: "${REGISTRY_URL}", RegistryKeys: true},
+	k := sftest.New(nil, sf.New("events", sf.Options{BacklogOrder: sf.ByTime, Registry: "${REGISTRY_URL}", RegistryKeys: true},
 		sf.Func("unique", Unique{}, sf.In[*Event]{Topic: "events", IDField: "name"})))
 	k.Produce("events", "", &Event{Name: "signup"})
 	fmt.Println(sftest.Published[*Event](k, "unique-events")[0].GetName())

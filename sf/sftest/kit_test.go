@@ -39,7 +39,7 @@ func (t *Till) Add(ctx *sf.Context, cents float64) error {
 	return nil
 }
 
-var app = sf.New("shop", sf.Func("till", Till{}, sf.In[Order]{Topic: "orders"}, sf.In[float64]{Topic: "booked"}))
+var app = sf.New("shop", sf.Options{BacklogOrder: sf.ByArrival}, sf.Func("till", Till{}, sf.In[Order]{Topic: "orders"}, sf.In[float64]{Topic: "booked"}))
 
 // The application reads what it publishes, at the time of the timer.
 func Example() {
@@ -122,7 +122,7 @@ func (r *Relay) Pass(ctx *sf.Context, id string) error {
 
 func TestAMessageToTheEmptyIDGetsOneWarning(t *testing.T) {
 	f := &fakeTest{}
-	k := sftest.New(f, sf.New("shop", sf.Func("relay", Relay{}, sf.In[string]{Topic: "ids"}), sf.Func("till", Till{}, sf.From[float64]{})))
+	k := sftest.New(f, sf.New("shop", sf.Options{BacklogOrder: sf.ByArrival}, sf.Func("relay", Relay{}, sf.In[string]{Topic: "ids"}), sf.Func("till", Till{}, sf.From[float64]{})))
 	for i, id := range []string{"ada", "", ""} {
 		k.Produce("ids", "main", id)
 		if strings.Count(f.log, "the empty id") != min(i, 1) {

@@ -99,7 +99,7 @@ func (*Takes[M]) Take(*sf.Context, M) error { return nil }
 
 func TestJSONFromOutsideNeedsItsFields(t *testing.T) {
 	count := sf.Windows[Basket, int64]{Size: time.Hour, Add: func(*int64, Basket) error { return nil }}
-	k := sftest.New(t, sf.New("shop",
+	k := sftest.New(t, sf.New("shop", sf.Options{BacklogOrder: sf.ByArrival},
 		sf.Func("one", Takes[Basket]{}, sf.In[Basket]{Topic: "one"}, sf.Web[Basket]{}),
 		sf.Func("many", Takes[[]sf.Record[Basket]]{}, sf.Batch[Basket]{Topic: "many"}),
 		sf.Func("windows", Takes[sf.Window[int64]]{}, count, sf.In[Basket]{Topic: "windows"})))
