@@ -90,3 +90,27 @@ func TestInTheOrderOfTimeAnOutageHasTheResultsOfLiveProcessing(t *testing.T) {
 		}
 	}
 }
+
+func TestInTheOrderOfTimeAQuestionToAnotherProgramHasItsWholeTimeout(t *testing.T) {
+	var got []string
+	order := statefun.Function{Type: "t/order"}
+	order.Invoke = statefun.ByType(statefun.On(statefun.String, func(ctx *statefun.Context, word string) error {
+		if got = append(got, word); word == "place" {
+			ctx.Send(statefun.TypeName("bank/quote").At("a"), statefun.String.Of("how much?"))
+			ctx.SendAfter(time.Minute, ctx.Self(), statefun.String.Of("timeout"))
+		}
+		return nil
+	}))
+	h := statefuntest.NewWith(t, []statefun.Function{order}, statefuntest.Deployed(statefuntest.Deployment{
+		BacklogByTime: true, Reached: []statefun.TypeName{"bank/quote", "t/order"}, TimesOut: map[statefun.TypeName][]statefun.TypeName{"t/order": {"bank/quote"}},
+	}))
+	h.Outage(func() {
+		h.Send(order.Type.At("a"), statefun.String.Of("place"))
+		h.Advance(time.Hour)
+	})
+	h.Advance(59 * time.Second)
+	h.SendFrom(statefun.TypeName("bank/quote").At("a"), order.Type.At("a"), statefun.String.Of("quote"))
+	if all := strings.Join(got, " "); all != "place quote timeout" {
+		t.Errorf("got %q", all)
+	}
+}
