@@ -55,6 +55,9 @@ func (c *checkout) testPythonExamples(t *testing.T) {
 		}
 	}
 	for example := range ours {
+		if c.isUnchanged(t, "examples/"+example) {
+			continue
+		}
 		folder := c.path("examples/" + example)
 		succeeds(t, example, c.load(t, c.python, []string{folder}, modules[example]))
 		if slices.ContainsFunc(modules[example], func(name string) bool { return strings.HasPrefix(name, "test_") }) {

@@ -10,7 +10,29 @@ package previous
 //
 // An edit may also change a program inside one of the release's tests, such as test/docs/recipes_test.go.
 // A step that takes a name or a module key away lists it under removes.
-var steps = []step{}
+var steps = []step{
+	{quotation: "A program with a topic and a timer, TTL, window or workflow must state its order", edits: []edit{
+		inPython("README.md", "shop"),
+		inPython("docs/*/workflows.md", "shop"),
+		inPython("docs/write/workflows.md", "travel"),
+		inPython("docs/write/agents.md", "support"),
+		inPython("examples/agent-python/agent.py", "support"),
+		inPython("examples/trip-python/trip.py", "travel"),
+		inPython("test/docs/recipes_test.go", "shop"),
+		inPython("test/docs/workflows_test.go", "shop"),
+		inGo("docs/operate/workflows.md", "shop"),
+		inGo("docs/write/go-workflows.md", "shop"),
+	}},
+}
+
+// inPython and inGo let an application state the order that it had without the setting.
+func inPython(files, app string) edit {
+	return edit{files, `sf.App("` + app + `")`, `sf.App("` + app + `", backlog_order="arrival")`}
+}
+
+func inGo(files, app string) edit {
+	return edit{files, `sf.New("` + app + `", `, `sf.New("` + app + `", sf.Options{BacklogOrder: sf.ByArrival}, `}
+}
 
 // harnessEdits keep the release's tests compiling after a change of test/harness, which is today's.
 // They concern no user, so they have no quotation, and may change only Go tests.

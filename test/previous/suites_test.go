@@ -3,6 +3,7 @@ package previous
 import (
 	"bytes"
 	"encoding/json"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -43,17 +44,32 @@ func (c *checkout) followPages(t *testing.T) {
 			skipped = append(skipped, test[1])
 		}
 	}
-	atLeast(t, 60, c.goTest(t, skipped, "./test/docs"), "tests")
+	unchanged := slices.DeleteFunc(c.unchangedTests(t, "test/docs"), func(test string) bool { return slices.Contains(skipped, test) })
+	t.Logf("%d tests are as today's", len(unchanged))
+	atLeast(t, 60, len(unchanged)+c.goTest(t, append(skipped, unchanged...), "./test/docs"), "tests")
 }
 
 // followGoGuides does the same for the guides whose reader makes a Go module, and the one to embedding.
 func (c *checkout) followGoGuides(t *testing.T) {
-	atLeast(t, 6, c.goTest(t, leftOut, "./test/newcomer", "./embedded"), "tests")
+	unchanged := slices.DeleteFunc(c.unchangedTests(t, "test/newcomer"), func(test string) bool { return slices.Contains(leftOut, test) })
+	t.Logf("%d tests are as today's", len(unchanged))
+	atLeast(t, 6, len(unchanged)+c.goTest(t, slices.Concat(leftOut, unchanged), "./test/newcomer", "./embedded"), "tests")
 }
 
 // testGoExamples also compiles the examples that have no test.
 func (c *checkout) testGoExamples(t *testing.T) {
-	atLeast(t, 20, c.goTest(t, nil, "./examples/..."), "tests")
+	found, changed := 0, map[string]bool{}
+	for file, text := range textsOf(t, c.release, ".go", "examples") {
+		if example := exampleFolder.FindString(file); c.isUnchanged(t, example) {
+			found += len(testFunction.FindAllString(text, -1))
+		} else {
+			changed["./"+example+"/..."] = true
+		}
+	}
+	if len(changed) > 0 {
+		found += c.goTest(t, nil, slices.Sorted(maps.Keys(changed))...)
+	}
+	atLeast(t, 20, found, "tests")
 }
 
 // goTest runs the release's tests of some packages, and returns how many have passed, without subtests.
