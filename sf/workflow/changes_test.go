@@ -155,13 +155,13 @@ func (b *Broker[W]) Run(ctx *workflow.Context, _ Go) (string, error) {
 // brokerOf gives the child a second version, and keeps the first one, which takes a Go and returns a text.
 func brokerOf[In, Out any](inputs ...sf.Input) *sf.App {
 	kept := func(*Valuer[In, Out], *workflow.Context, Go) (string, error) { return "text", nil }
-	return sf.New("lab", workflow.Func("broker", Broker[Valuer[In, Out]]{}, workflow.Web()),
+	return sf.New("lab", sf.Options{BacklogOrder: sf.ByArrival}, workflow.Func("broker", Broker[Valuer[In, Out]]{}, workflow.Web()),
 		workflow.Func("valuer", Valuer[In, Out]{}, append(inputs, workflow.Web(), workflow.Version(2), workflow.Earlier(1, kept))...))
 }
 
 func TestAChildWithAnotherResultTypeNeedsAnotherStartAndKeepsTheOldOne(t *testing.T) {
 	starts := sf.In[Go]{Topic: "starts"}
-	k := sftest.New(t, sf.New("lab", workflow.Func("broker", Broker[Valuer[Go, string]]{}, workflow.Web()),
+	k := sftest.New(t, sf.New("lab", sf.Options{BacklogOrder: sf.ByArrival}, workflow.Func("broker", Broker[Valuer[Go, string]]{}, workflow.Web()),
 		workflow.Func("valuer", Valuer[Go, string]{"text"}, starts)))
 	client := k.Post("broker", "a", Go{})
 	expectError(t, brokerOf[Go, Note]().Check(), "waits for string", "give it another start too")

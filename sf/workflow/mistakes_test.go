@@ -49,7 +49,7 @@ func TestAllMistakesAreRefusedAtOnceWithTheirLines(t *testing.T) {
 		Untagged: act, Options: act, Lossy: workflow.Act(func(context.Context, hidden) error { return nil }),
 		Foreign: workflow.ActWith((*Expense).mail), Taken: workflow.Do(read),
 	}
-	err := sf.New("lab",
+	err := sf.New("lab", sf.Options{BacklogOrder: sf.ByArrival},
 		workflow.Func("scan", Scan{Read: workflow.Do(read)}, workflow.Version(0)),
 		workflow.Func("wrong", wrong, sf.In[Claim]{Topic: "claims"}, sf.Batch[Go]{Topic: "go"}, workflow.SameSteps(7), workflow.Keep(time.Millisecond),
 			workflow.Earlier(1, (*Wrong).Run), workflow.Earlier(2, (*Flow).Run), workflow.ReadStatus(), workflow.ReadStatus()),
