@@ -170,13 +170,15 @@ func TestADeadlineWaitsAlongADeclaredWay(t *testing.T) {
 	}
 }
 
-func TestAnAddressInTroubleOnTheWayHoldsNoDeadline(t *testing.T) {
+func TestAnAddressInTroubleOnTheWayHoldsADeadlineUntilItIsMended(t *testing.T) {
+	const lasts = 90 * time.Second
 	for _, trouble := range []string{"fails", "hangs"} {
 		virtual.Subtest(t, trouble, func(t *testing.T) {
 			s, g := newRelayShop(t, "test/f"), lab.NewGate("hangs")
 			defer g.Open()
+			var mended atomic.Bool
 			s.Become(func(ctx context.Context, call *lab.Call, r *lab.Reply) error {
-				if call.Target.ID == "fails" {
+				if call.Target.ID == "fails" && !mended.Load() {
 					return errors.New("bad")
 				}
 				return g.Behind(s.Serve)(ctx, call, r)
@@ -190,8 +192,17 @@ func TestAnAddressInTroubleOnTheWayHoldsNoDeadline(t *testing.T) {
 				s.Put("other", 0, "well", "fill")
 				time.Sleep(300 * time.Millisecond)
 			}
-			if late := s.Lateness("A", due); late > 250*time.Millisecond {
-				t.Errorf("the deadline is %v late", late)
+			time.Sleep(lasts)
+			mended.Store(true)
+			g.Open()
+			if trouble == "fails" {
+				time.Sleep(time.Minute) // the backoff
+			}
+			if late := s.Lateness("A", due); late < lasts {
+				t.Errorf("the deadline has waited only %v", late)
+			}
+			if late := s.Lateness("next", s.Order("next")); late > 250*time.Millisecond {
+				t.Errorf("the next deadline is %v late", late)
 			}
 		})
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/durations"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/router"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/lab"
@@ -185,14 +186,14 @@ func TestTimersFireInABacklogThatNeverEnds(t *testing.T) {
 	})
 }
 
-func TestABrokenTopicHoldsTimersForABoundedTime(t *testing.T) {
+func TestABrokenTopicHoldsTimersForAStatedTimersWait(t *testing.T) {
 	breaks := map[string]func(*lab.Shop) (mend func()){
 		"unread":    func(s *lab.Shop) func() { return s.Block("pay", 0) },
 		"no leader": func(s *lab.Shop) func() { return s.WithoutLeader("pay").Remove },
 	}
 	for name, breakTopic := range breaks {
 		virtual.Subtest(t, name, func(t *testing.T) {
-			s := lab.NewShop(t, "")
+			s := lab.NewShop(t, "  timersWait: 1min\n")
 			s.Up()
 			due, mend := s.Order("A"), breakTopic(s)
 			time.Sleep(lab.ToPay + 55*time.Second)
@@ -215,6 +216,19 @@ func TestABrokenTopicHoldsTimersForABoundedTime(t *testing.T) {
 			s.Until("timers wait again", func() bool { return s.Metric("statefun_timers_ignored_partitions") == 0 })
 		})
 	}
+}
+
+func TestWithoutTimersWaitABrokenTopicHoldsTimersUntilItIsMended(t *testing.T) {
+	inBothOrders(t, "", func(t *testing.T, order string) {
+		s := lab.NewShop(t, order)
+		s.Up()
+		s.Order("A")
+		mend := s.Block("pay", router.Partition("A", 2))
+		s.Pay("A")
+		time.Sleep(2 * durations.DefaultTimersWait)
+		mend()
+		s.Expect("A", "1:order", "2:pay", "3:due")
+	})
 }
 
 // The topic stands still for much longer than timersWait, but nothing is wrong with it.

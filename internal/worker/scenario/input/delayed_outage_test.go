@@ -86,6 +86,15 @@ func (s *till) answer(ctx context.Context, c *lab.Call, r *lab.Reply) error {
 
 func (s *till) payment(n int, text string) { s.Put("other", s.far, lab.IDIn(s.far, 2, n), text) }
 
+// changePayment lets an operator act on the address of the first payment.
+func (s *till) changePayment(action control.Action) {
+	s.T.Helper()
+	payment := protocol.Address{Type: protocol.TypeName{Namespace: "test", Name: "g"}, ID: lab.IDIn(s.far, 2, 0)}
+	if _, err := s.Worker.Control().Change(s.T.Context(), payment, control.Change{Action: action, Caller: "ann"}); err != nil {
+		s.T.Fatal(err)
+	}
+}
+
 // payInOutage places orders, takes the server down, and writes their payments in time.
 func (s *till) payInOutage(orders int, outage int64) (ids []string) {
 	for n := range orders {
@@ -128,9 +137,9 @@ func TestADeadlineWaitsForFewPaymentsWhoseServerIsDown(t *testing.T) {
 	}
 }
 
-func TestByTimeAServerWithoutConnectionsIsAwaitedBeyondTimersWait(t *testing.T) {
+func TestByTimeAServerWithoutConnectionsIsAwaitedWithoutALimit(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		s := newTill(t, lab.ByTime+"  timersWait: 10s\n", 2)
+		s := newTill(t, lab.ByTime, 2)
 		ids := s.payInOutage(2, lab.NoProxy)
 		time.Sleep(150 * time.Second) // Calls end, and their addresses are parked.
 		s.expectPaid(ids)
@@ -164,7 +173,7 @@ func TestADeadlineWaitsWhileServersComeBackOneByOne(t *testing.T) {
 	})
 }
 
-func TestAMessageThatLooksLikeAnOutageHoldsTimersForABoundedTime(t *testing.T) {
+func TestAFailingMessageHoldsTimersForAStatedTimersWait(t *testing.T) {
 	const timersWait = 20 * time.Second
 	for _, poison := range []string{"status 502", "status 504", "hang", "crash"} {
 		inBothOrders(t, poison, func(t *testing.T, order string) {
@@ -185,41 +194,39 @@ func TestAMessageThatLooksLikeAnOutageHoldsTimersForABoundedTime(t *testing.T) {
 	}
 }
 
-func TestAnAddressThatFailsBesideAnswersHoldsNoTimer(t *testing.T) {
+func TestAnAddressThatFailsBesideAnswersHoldsTimersUntilItIsSkipped(t *testing.T) {
+	const lasts = 90 * time.Second
 	for _, poison := range []string{"status 502", "status 500", "hang"} {
 		inBothOrders(t, poison, func(t *testing.T, order string) {
 			s := newTill(t, order, 1)
+			due := s.Order("A")
 			s.payment(0, poison)
-			for second := range 20 {
+			for time.Since(due) < lasts {
 				s.payment(1, "nothing")
-				if time.Sleep(time.Second); second == 7 {
-					s.Order("A")
-				}
+				time.Sleep(5 * time.Second)
 			}
-			ordered, _ := s.OrderedAt.Load("A")
-			if late := s.Lateness("A", ordered.(time.Time).Add(lab.ToPay)); late > time.Second {
+			s.changePayment(control.ActionSkip)
+			if late := s.Lateness("A", due); late < lasts || late > lasts+3*time.Second {
 				t.Errorf("the deadline is %v late", late)
 			}
 		})
 	}
 }
 
-func TestAnAddressThatGetsNoMoreCallsEndsTheWaitForItsServer(t *testing.T) {
-	for _, action := range []control.Action{control.ActionSkip, control.ActionPause} {
-		inBothOrders(t, string(action), func(t *testing.T, order string) {
-			s := newTill(t, order, 1)
-			due := s.Order("A")
-			s.payment(0, "status 502")
-			time.Sleep(2 * lab.ToPay)
-			payment := protocol.Address{Type: protocol.TypeName{Namespace: "test", Name: "g"}, ID: lab.IDIn(s.far, 2, 0)}
-			if _, err := s.Worker.Control().Change(t.Context(), payment, control.Change{Action: action, Caller: "ann"}); err != nil {
-				t.Fatal(err)
-			}
-			if late := s.Lateness("A", due); late < lab.ToPay || late > lab.ToPay+3*time.Second {
-				t.Errorf("the deadline is %v late", late)
-			}
-		})
-	}
+func TestAPausedAddressHoldsTimersUntilItIsSkipped(t *testing.T) {
+	inBothOrders(t, "", func(t *testing.T, order string) {
+		s := newTill(t, order, 1)
+		due := s.Order("A")
+		s.payment(0, "status 502")
+		time.Sleep(2 * lab.ToPay)
+		s.changePayment(control.ActionPause)
+		time.Sleep(2 * durations.DefaultTimersWait)
+		waited := time.Since(due)
+		s.changePayment(control.ActionSkip)
+		if late := s.Lateness("A", due); late < waited || late > waited+3*time.Second {
+			t.Errorf("the deadline is %v late, want %v", late, waited)
+		}
+	})
 }
 
 func TestTheNextOwnerWaitsForAServerThatIsDown(t *testing.T) {

@@ -201,6 +201,7 @@ func TestAReloadTurnsAMeantWaitIntoATimeout(t *testing.T) {
 			t.Errorf("the timer has waited only %v, or the wait is reported", late)
 		}
 		q.file.Change(timesOut(""), timesOut("test/quote"))
+		time.Sleep(2 * time.Second) // By time, the delay begins when the new watermarks let the question reach its replier.
 		if late := q.Lateness(q.ask("quote", 1)); late > time.Second/4 {
 			t.Errorf("the timeout is %v late", late)
 		}
