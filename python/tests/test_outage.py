@@ -111,6 +111,7 @@ HELD = [
     ("place", ". . . relayed", "deadline relayed"),
     ("place", ". relayed . . . cancel", "relayed deadline cancel"),
     ("once", ". relayed . . . once", "relayed once"),
+    ("place", ". relayed . . date . early . . late", "relayed deadline date early deadline late"),
 ]
 
 

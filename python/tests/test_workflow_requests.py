@@ -33,7 +33,7 @@ def test_only_gathered_requests_overlap(monkeypatch, per_address, want, retried)
 
     def note(kit, sender, egress, output):
         marks.append(("statefun.http/overlap", b"1") in read_headers(output))
-        write(kit, sender, egress, output)
+        return write(kit, sender, egress, output)
 
     monkeypatch.setattr(TestKit, "_write", note)
     app = sf.App("t")

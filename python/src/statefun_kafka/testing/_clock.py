@@ -93,16 +93,19 @@ class Clock(WideCalls):
             self._replay(backlog)
             self._deliver()
             return
-        self._deliver()
-        for each in backlog:
-            self._fire_held_timers(each.time)
-            self._read([each])
-            self._deliver()
-        self._fire_held_timers(self.now)
+        try:
+            for each in backlog:
+                self._next_held = each.time
+                self._fire_held_timers()
+                self._read([each])
+        finally:
+            self._next_held = None
+        self._fire_held_timers()
 
-    def _fire_held_timers(self, until: datetime) -> None:
-        """Each timer also waits for what the one before it leads to."""
-        while first := self._due_timers(until)[0]:
+    def _fire_held_timers(self) -> None:
+        """Each timer also waits for what the messages and timers before it lead to."""
+        self._deliver()
+        while first := self._due_timers(self.now)[0]:
             self._release(first)
             self._deliver()
 

@@ -133,6 +133,7 @@ class Worker:
         self._unread: list[Unread] = []
         self._behind: set[bytes] = set()  # functions whose timers wait for a backlog by arrival
         self._has_answer = False  # whether _unread has an awaited answer, which goes before all that has waited for it
+        self._next_held: datetime | None = None  # the time of the message behind a barrier that is next, while these are delivered
         self._time: datetime | None = None  # of the message at hand
         self._present: datetime | None = None  # the clock, while self.now goes through the times of a backlog
         self._fakes: dict[str, Callable[..., Any]] = {}  # by the name of the step
@@ -257,6 +258,8 @@ class Worker:
 
     def _holds_timer(self, timer: Waiting, earlier: dict[bytes, datetime]) -> bool:
         target = timer.message.target
+        if self._next_held and timer.due > self._next_held:
+            return True
         return head_of(target) in self._behind or self._waits.holds_timer(target, timer.due, timer.is_from_clock, earlier, self._clock)
 
     @contextmanager
