@@ -23,6 +23,10 @@ var steps = []step{
 		inGo("docs/operate/workflows.md", "shop"),
 		inGo("docs/write/go-workflows.md", "shop"),
 	}},
+	{quotation: "Give each saga [`times_out`]", edits: []edit{
+		{"examples/order-python/order.py", `(topic="orders")`, `(topic="orders", times_out=["stock", "card"])`},
+		{"examples/billing-python/billing/subscriptions.py", `(topic="usage",`, `(topic="usage", times_out=["invoicing"],`},
+	}},
 }
 
 // inPython and inGo let an application state the order that it had without the setting.

@@ -95,6 +95,9 @@ func (c *checkout) unchangedTests(t *testing.T, folder string) (tests []string) 
 		for i := 0; i < len(used); i++ {
 			d := released[used[i]]
 			isSame = isSame && d.source == today[used[i]].source && used[i] != readsAllPages
+			if slices.Contains(offerAll, used[i]) {
+				continue
+			}
 			for _, name := range d.names {
 				if _, isDeclared := released[name]; isDeclared && !slices.Contains(used, name) {
 					used = append(used, name)
@@ -111,6 +114,10 @@ func (c *checkout) unchangedTests(t *testing.T, folder string) (tests []string) 
 
 // readsAllPages is the function by which a test of test/docs gets pages that it does not name.
 const readsAllPages = "manual"
+
+// offerAll are the functions of test/docs that have all pages or examples at hand, of which a test uses
+// only those that it or its pages name.
+var offerAll = []string{"find", "newReader"}
 
 var exampleFolder = regexp.MustCompile(`examples/[\w-]+`)
 
