@@ -103,3 +103,20 @@ func TestATimerFromTheClockNeedsTheFeatureOnlyByTime(t *testing.T) {
 	equal(t, strings.Contains(moduleOf(t, f, byArrival), "timers-from-clock"), false)
 	says(t, sf.New("t", sf.Func("f", WithBadOption{}, paymentTopic), byTime).Check(), `WithBadOption.Again has the option "klock"`)
 }
+
+type (
+	Checks   struct{}
+	FlowAsks struct {
+		Check workflow.Call[Checks, Payment, bool]
+	}
+)
+
+func (*Checks) Check(*sf.Context, Payment) (bool, error) { return true, nil }
+func (*FlowAsks) Run(*workflow.Context, Payment) error   { return nil }
+
+func TestAReplyToAWorkflowIsAWayAndNoCycle(t *testing.T) {
+	text := moduleOf(t, workflow.Func("f", FlowAsks{}, paymentTopic), sf.Func("check", Checks{}), byArrival)
+	if !strings.Contains(text, "- from: \"t/check\"\n          to: [\"t/f\"]") || !strings.Contains(text, `reaches: ["t/check"]`) {
+		t.Errorf("the module is\n%s", text)
+	}
+}

@@ -144,11 +144,14 @@ func (h host) Connect(field reflect.StructField, like any, reply reflect.Type) p
 	}).connectWorkflow(h.f, field, reply)
 }
 
-// connectWorkflow adds no way back to the module, because the timers of a workflow wait for no reply.
+// connectWorkflow adds no cycle to the module, because the timers of a workflow wait for no reply.
 // Reply is nil for a message that waits for none.
 func (*To[S, M]) connectWorkflow(f *function, declared reflect.StructField, reply reflect.Type) plan.Receiver {
 	name := f.nameOf(declared.Name)
 	w, receiver := connect[S, M](f, declared)
+	if reply != nil {
+		f.Calls = append(f.Calls, w.receiver)
+	}
 	if receiver == nil {
 		return plan.Receiver{Name: w.receiver}
 	}

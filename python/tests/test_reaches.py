@@ -379,3 +379,22 @@ def test_module_names_only_a_cycle_that_slows_a_backlog(monkeypatch, capsys):
     assert all(part in note for part in ("# note: t/customer is in a cycle", "from t/check,", "sends_to="))
     app.backlog_order = "arrival"
     assert notes_on_cycles(app) == []
+
+
+def test_what_a_workflow_sends_after_a_reply_waits_for_the_replier():
+    app = sf.App("t", backlog_order="arrival")
+
+    @app.function
+    def check(ctx: sf.Context, m: str) -> None:
+        ctx.reply(m)
+
+    @app.function
+    def order(ctx: sf.Context, m: str) -> None:
+        pass
+
+    @app.workflow(topic="payments")
+    async def flow(wf: Workflow, start: str) -> None:
+        wf.send(order, wf.id, await wf.call(check, wf.id, start, str))
+
+    assert ways(app)["payments"] == {"t/flow": ["t/check", "t/order"], "t/check": ["t/flow"], "t/order": []}
+    assert "t/flow" not in reaches(app)["payments"]
