@@ -33,6 +33,7 @@ type tokenLab struct {
 	token   *statefun.ValueSpec[string]
 	entries *statefun.MapSpec[string, string]
 	outage  atomic.Pointer[http.HandlerFunc] // answers in place of the function
+	mended  atomic.Bool                      // the function no longer fails
 }
 
 func (l *tokenLab) obey(ctx *statefun.Context, m statefun.Message) error {
@@ -48,6 +49,7 @@ func (l *tokenLab) obey(ctx *statefun.Context, m statefun.Message) error {
 		l.token.Set(ctx, "t")
 		l.entries.Set(ctx, "k", "t")
 		result = "new"
+	case l.mended.Load():
 	case command == "fail":
 		return errors.New("the service refuses the token")
 	case command == "busy":
@@ -105,42 +107,25 @@ func (l *tokenLab) hasAfter(d time.Duration, want string) {
 	}
 }
 
-func TestStatesExpireWhileTheFunctionsOwnCodeFails(t *testing.T) {
+func TestNoStateExpiresForAMessageWhileTheFunctionsOwnCodeFails(t *testing.T) {
 	for i := range 12 {
 		l, command := &tokenLab{direct: i%2 == 1, byTime: i/2%2 == 1}, []string{"fail", "busy", "hang"}[i/4]
 		virtual.Subtest(t, fmt.Sprintf("%s, in process %t, by time %t", command, l.direct, l.byTime), func(t *testing.T) {
 			l.begin(t)
 			lab.PutFor(l.Lab, "ada", command)
-			lab.PutFor(l.Lab, "ada", "look") // The new token has its whole lifetime.
-			for range 9 {
+			lab.PutFor(l.Lab, "ada", "look")
+			for range 6 {
 				lab.PutFor(l.Lab, "bob", "look") // Its answers show that the server is up.
-				l.hasAfter(time.Second, "new")
+				l.hasAfter(4*time.Second, "new")
 			}
-			for range 10 {
-				lab.PutFor(l.Lab, "bob", "look")
-				time.Sleep(time.Second)
-			}
-			l.hasAfter(0, "new new old")
+			lab.PutFor(l.Lab, "ada", "look") // Only this one is written after the expiry.
+			l.mended.Store(true)
+			l.hasAfter(30*time.Second, "new old old new")
 		})
 	}
 }
 
-func TestEachBusyMessageOfABacklogWaitsForOneLifetime(t *testing.T) {
-	for _, l := range []*tokenLab{{}, {byTime: true}} {
-		virtual.Subtest(t, fmt.Sprint("by time ", l.byTime), func(t *testing.T) {
-			l.begin(t)
-			l.Kill()
-			for range 4 {
-				lab.PutFor(l.Lab, "ada", "busy")
-			}
-			time.Sleep(time.Hour)
-			l.Up()
-			l.hasAfter(time.Minute, "new new new new new")
-		})
-	}
-}
-
-func TestStatesExpireBehindACircuitThatTheCodeHasOpened(t *testing.T) {
+func TestNoStateExpiresBehindACircuitThatTheCodeHasOpened(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		l := &tokenLab{}
 		l.begin(t)
@@ -150,37 +135,26 @@ func TestStatesExpireBehindACircuitThatTheCodeHasOpened(t *testing.T) {
 		}
 		l.Says("its circuit opens")
 		time.Sleep(30 * time.Second)
+		l.mended.Store(true)
+		time.Sleep(time.Minute)
 		for i := range 30 {
-			l.Expect(strconv.Itoa(i), "new", "new")
+			l.Expect(strconv.Itoa(i), "new", "old")
 		}
 	})
 }
 
-func TestAnOperatorsRetryCountsTheFailedAttempts(t *testing.T) {
+func TestAFailingMessageKeepsItsStateThroughARetryAndARestart(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		l := &tokenLab{call: "10min"}
+		l := &tokenLab{}
 		l.begin(t)
 		lab.PutFor(l.Lab, "ada", "fail")
-		l.hasAfter(12*time.Second, "new")
+		l.hasAfter(20*time.Second, "new")
 		retry(l.Lab, "ada")
-		l.hasAfter(time.Second, "new new")
-	})
-}
-
-func TestTheTimeOfFailuresOutlastsARestart(t *testing.T) {
-	virtual.Test(t, func(t *testing.T) {
-		l := &tokenLab{life: 90 * time.Second}
-		l.begin(t)
-		lab.PutFor(l.Lab, "ada", "busy")
-		l.hasAfter(70*time.Second, "new")
+		l.hasAfter(time.Second, "new")
 		l.KillAndWipe()
+		l.mended.Store(true)
 		l.Up()
-		l.hasAfter(40*time.Second, "new new")
-		for row := range l.Rows() {
-			if strings.Contains(row.Key, "retried") {
-				t.Errorf("the row %q is left", row.Key)
-			}
-		}
+		l.Expect("ada", "new", "old")
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -175,7 +176,8 @@ func TestAnAddressInTroubleOnTheWayHoldsADeadlineUntilItIsMended(t *testing.T) {
 	for _, trouble := range []string{"fails", "hangs"} {
 		virtual.Subtest(t, trouble, func(t *testing.T) {
 			s, g := newRelayShop(t, "test/f"), lab.NewGate("hangs")
-			defer g.Open()
+			open := sync.OnceFunc(g.Open)
+			defer open()
 			var mended atomic.Bool
 			s.Become(func(ctx context.Context, call *lab.Call, r *lab.Reply) error {
 				if call.Target.ID == "fails" && !mended.Load() {
@@ -194,7 +196,7 @@ func TestAnAddressInTroubleOnTheWayHoldsADeadlineUntilItIsMended(t *testing.T) {
 			}
 			time.Sleep(lasts)
 			mended.Store(true)
-			g.Open()
+			open()
 			if trouble == "fails" {
 				time.Sleep(time.Minute) // the backoff
 			}

@@ -90,7 +90,7 @@ func (s *till) payment(n int, text string) { s.Put("other", s.far, lab.IDIn(s.fa
 func (s *till) changePayment(action control.Action) {
 	s.T.Helper()
 	payment := protocol.Address{Type: protocol.TypeName{Namespace: "test", Name: "g"}, ID: lab.IDIn(s.far, 2, 0)}
-	if _, err := s.Worker.Control().Change(s.T.Context(), payment, control.Change{Action: action, Caller: "ann"}); err != nil {
+	if _, err := s.Worker.Control().Change(s.T.Context(), payment, control.Change{Action: action, Abandon: action == control.ActionSkip, Caller: "ann"}); err != nil {
 		s.T.Fatal(err)
 	}
 }

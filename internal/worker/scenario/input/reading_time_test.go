@@ -114,19 +114,23 @@ func TestByTimeABacklogLargerThanMemoryKeepsItsOrder(t *testing.T) {
 }
 
 // An older worker passes records on without waiting for any watermark.
-func TestByTimeAFullBufferLetsItsEarliestMessagesGo(t *testing.T) {
+func TestByTimeAFullBufferMovesItsEarliestMessagesToDisk(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		s, id := lab.NewShop(t, lab.ByTime+"  limits: {readBudget: 1MiB}\n"), lab.IDIn(0, 2, 0)
-		s.Block("pay", 0)
+		unblock := s.Block("pay", 0)
 		s.Up()
 		for _, word := range []string{"a", "b", "c", "d", "e", "f", "g"} {
 			e := protocol.Envelope{Target: lab.FunctionAt(id), Invocation: protocol.AppendInvocation(nil, nil, lab.Command(word+" "+strings.Repeat("x", 400_000)))}
 			s.Put("app-mailbox", 0, id, string(protocol.AppendEnvelope(nil, e)))
 		}
-		s.Expect(id, "1:a", "2:b")
+		if time.Sleep(5 * time.Second); len(s.Outputs()[id]) > 0 {
+			t.Errorf("%v have come before their time", s.Outputs()[id])
+		}
 		if n := s.Metric("statefun_reorder_overflow_total"); n != 2 || s.Metric("statefun_reorder_buffer_bytes") < 2_000_000 {
 			t.Errorf("%v messages count as overflow, or the others do not count", n)
 		}
+		unblock()
+		s.Expect(id, "1:a", "2:b", "3:c", "4:d", "5:e", "6:f", "7:g")
 	})
 }
 
