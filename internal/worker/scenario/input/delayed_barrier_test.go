@@ -65,6 +65,16 @@ func (d *desk) obey(ctx context.Context, call *lab.Call, r *lab.Reply) error {
 		case "set": // ID SECONDS MESSAGE, whose first word is the token
 			seconds, _ := strconv.Atoi(words[2])
 			r.Delay(at("f", words[1]), strings.Join(words[3:], " "), 1000*seconds, words[3])
+		case "ask": // MESSAGE, with a timeout of 2 s
+			r.Delay(call.Target, "timeout", 2000, "")
+			r.Send(at("g", call.Target.ID), strings.Join(words[1:], " "))
+		case "after": // SECONDS MESSAGE, to itself
+			seconds, _ := strconv.Atoi(words[1])
+			r.Delay(call.Target, strings.Join(words[2:], " "), 1000*seconds, "")
+		case "takes": // SECONDS, and then replies
+			seconds, _ := strconv.Atoi(words[1])
+			time.Sleep(time.Duration(seconds) * time.Second)
+			r.Send(at("f", call.Target.ID), "reply")
 		case "cancel":
 			r.Cancel(words[1])
 		case "to": // FUNCTION ID MESSAGE
@@ -312,5 +322,31 @@ func TestByTimeAFullBufferKeepsItsOrderOnDisk(t *testing.T) {
 			d.gets(d.a, append(want, "latest")...)
 			d.leavesNoRows()
 		})
+	}
+}
+
+func TestByTimeATimeoutOfABacklogGivesItsReplierAsLongAsLive(t *testing.T) {
+	for question, want := range map[string][]string{
+		"takes 0":         {"ask", "reply", "timeout"},
+		"takes 1":         {"ask", "reply", "timeout"},
+		"takes 5":         {"ask", "timeout", "reply"},
+		"after 9 takes 0": {"ask", "timeout", "reply"},
+	} {
+		for _, kills := range []bool{false, true} {
+			virtual.Subtest(t, fmt.Sprint(question, ", kills: ", kills), func(t *testing.T) {
+				d := &desk{a: lab.IDIn(0, 2, 0)}
+				d.Lab = lab.New(t, lab.Setting{Module: quotesModule(lab.ByTime, "test/g") + timesOut("test/g"), Topics: []string{"pay", "other"}}, d.obey)
+				putAt(d.Lab, time.Now().Add(-time.Minute), "in", 0, d.a, "ask "+question)
+				d.Up()
+				if kills {
+					d.Until("the question is asked", func() bool { return len(d.Outputs()[d.a]) > 0 })
+					d.KillAndWipe()
+					d.Up()
+				}
+				time.Sleep(10 * time.Second)
+				d.gets(d.a, want...)
+				d.leavesNoRows()
+			})
+		}
 	}
 }
