@@ -419,7 +419,7 @@ func (c *Control) Functions(ctx context.Context) ([]control.Function, error) {
 		}
 		return found[fn]
 	}
-	if err := c.ask(ctx, func() { c.functionsNow(of) }); err != nil {
+	if err := c.ask(ctx, func() { functionsNow(c, of) }); err != nil {
 		return nil, err
 	}
 	for fn, t := range c.book.Functions() {
@@ -438,7 +438,7 @@ func (c *Control) Functions(ctx context.Context) ([]control.Function, error) {
 	return list, nil
 }
 
-func (c *Control) functionsNow(of func(protocol.TypeName) *control.Function) {
+func functionsNow(c *Control, of func(protocol.TypeName) *control.Function) {
 	m, _ := c.worker.Module()
 	for i := range m.Endpoints {
 		if fn := m.Endpoints[i].Functions; !fn.Whole() {
