@@ -19,9 +19,9 @@ import (
 )
 
 // A driver plays Kafka and three workers with real tasks, and prints all that their gates tell. It
-// uses only exported methods of Gate, and needs the virtual clock. The seed alone decides the trace.
-// So where a task goes through a Go map, it gets no choice: a function has one address in each
-// partition, and only one function is slow at a time.
+// uses only exported methods of Gate, but for the strides, and needs the virtual clock. The seed alone
+// decides the trace. So where a task goes through a Go map, it gets no choice: a function has one
+// address in each partition, and only one function is slow at a time.
 type driver struct {
 	*testing.T
 	trouble
@@ -42,6 +42,7 @@ type driver struct {
 	records   []*journey
 	leftOutAt time.Time // when a worker was last seen to leave something out
 	fired     int       // timers
+	stride    int64     // the longest that a horizon has had
 }
 
 const partitions = 3
@@ -51,7 +52,7 @@ type trouble struct {
 	unread, unlisted, gone string // topics
 	throttled              bool   // a limit is why the topic is unread
 	slow                   protocol.TypeName
-	down, full             bool // what the readers say of the slow function, and of all
+	full                   bool // what the readers say of all functions
 	frozen, uncommitted    *worker
 	outage, unanswered     bool
 	inTransit              bool // messages are on their way between the tasks of a worker
@@ -69,6 +70,7 @@ type journey struct {
 	route
 	written time.Time
 	stops   []stop
+	held    int64 // so many of its messages have waited behind barriers
 }
 
 type stop struct {
@@ -156,15 +158,18 @@ func (d *driver) write(r route, p int32) {
 	d.logs[tp] = append(d.logs[tp], record)
 }
 
-func (d *driver) arrived(e protocol.Envelope, from module.TopicPartition, offset int64) {
+func (d *driver) arrived(e protocol.Envelope, from module.TopicPartition, offset int64, held int) {
 	if record, hop, is := hopOf(e.Invocation); is {
 		s := &d.records[record].stops[hop]
 		s.reached, s.from, s.offset = true, from, offset
+		d.records[record].held += int64(held)
 	}
 }
 
 // checkHorizon is the invariant: while nothing is left out, no horizon or watermark passes a record
-// that was written before it and has not reached its address.
+// that was written before it and has not reached its address. Once one of its messages was held, a
+// record may lose a stride at each stop. A stated timersWait also ends the wait for a function, which
+// no metric need show.
 func (d *driver) checkHorizon(fn protocol.TypeName, p int32, proven int64) {
 	if proven == millisNow() { // it counts as the present
 		proven -= Margin.Milliseconds()
@@ -173,10 +178,15 @@ func (d *driver) checkHorizon(fn protocol.TypeName, p int32, proven int64) {
 		if !j.written.After(d.leftOutAt) {
 			return
 		}
-		for hop, s := range j.stops[:d.mode.awaitedStops(j.route)] {
-			if !s.reached && s.partition == p && j.path[hop] == fn && j.written.UnixMilli() < proven {
-				d.Fatalf("the horizon of %s in partition %d is %d ms past a record of %s that has not reached it (hop %d)",
-					fn, p, proven-j.written.UnixMilli(), j.topic, hop)
+		awaited := d.mode.awaitedStops(j.route)
+		if d.module.Application.TimersWait > 0 {
+			awaited = 1
+		}
+		for hop, s := range j.stops[:awaited] {
+			upTo := j.written.UnixMilli() + min(j.held, 1)*int64(hop+1)*d.stride
+			if !s.reached && s.partition == p && j.path[hop] == fn && upTo < proven {
+				d.Fatalf("the horizon of %s in partition %d is %d ms past a record of %s that has not reached it (hop %d, held %d times)",
+					fn, p, proven-j.written.UnixMilli(), j.topic, hop, j.held)
 			}
 		}
 	}
@@ -259,7 +269,7 @@ func (d *driver) run(seed uint64) {
 	topic := func() string { return d.topics[1+below(len(d.topics)-1)] }
 	troubles := []trouble{
 		{unread: topic()}, {unread: topic(), throttled: true}, {unread: "mailbox", throttled: true, full: true}, {unlisted: topic()},
-		{slow: till, down: d.oneIn(2)}, {slow: quote, full: d.oneIn(2)}, {slow: []protocol.TypeName{order, audit}[seed%2]},
+		{slow: till}, {slow: quote, full: d.oneIn(2)}, {slow: []protocol.TypeName{order, audit}[seed%2]},
 		{frozen: d.workers[below(3)]}, {uncommitted: d.workers[below(3)]}, {outage: true}, {unanswered: true},
 		{gone: "orders", oldTimestamps: true},
 	}

@@ -79,7 +79,6 @@ func (w *worker) Direct(p int32) bool                         { return w.task(p)
 func (w *worker) InTransit() bool                             { return w.inTransit || w.oneIn(20) }
 func (w *worker) Sort(sorted, _ func(protocol.Envelope) bool) { w.sorted = sorted }
 func (w *worker) Reset()                                      { w.note("the sender is reset") }
-func (w *worker) IsDown(fn protocol.TypeName) bool            { return w.down && fn == w.slow }
 func (w *worker) IsFullOf(protocol.TypeName) bool             { return w.full }
 func (w *worker) Realign(n int)                               { w.note("realign", n) }
 
@@ -234,8 +233,9 @@ func (w *worker) read(t *task.Task, s *task.Source) {
 			Offset: offset, Written: record.written, Messages: 1, Target: router.Partition(record.Target.ID, partitions),
 			Delayed: record.delayed, Row: record.row && !s.Ingress,
 		}
+		held := t.Timers.HeldMessages(record.Target.Type)
 		if w.gate.Admit(&reading.Feed{Task: t, Source: s}, r, []protocol.Envelope{record.Envelope}, millisNow()) {
-			w.arrived(record.Envelope, tp, offset)
+			w.arrived(record.Envelope, tp, offset, t.Timers.HeldMessages(record.Target.Type)-held)
 			continue
 		}
 		t.Arrive(s, offset, nil, 0)
@@ -253,9 +253,10 @@ func (w *worker) send(r logRecord) {
 		w.outbox = append(w.outbox, r)
 		return
 	}
+	held := t.Timers.HeldMessages(r.Target.Type)
 	t.Deliver(r.Envelope, millisNow())
 	t.Rows.Touch()
-	w.arrived(r.Envelope, module.TopicPartition{}, 0)
+	w.arrived(r.Envelope, module.TopicPartition{}, 0, t.Timers.HeldMessages(r.Target.Type)-held)
 }
 
 // process calls all functions but the slow one, until they have no message left.
@@ -338,6 +339,12 @@ func (w *worker) tell(t *task.Task, s *task.Source, id string) {
 	}
 }
 
+func (w *worker) noteStride(lane int) {
+	if all := w.gate.arrival.horizons; lane < len(all) && all[lane].onward != nil {
+		w.stride = max(w.stride, all[lane].onward.stride)
+	}
+}
+
 // observe prints the horizons, which it also checks, and what operators see.
 func (w *worker) observe() {
 	for _, t := range w.tasks {
@@ -346,6 +353,7 @@ func (w *worker) observe() {
 			lane := w.gate.Lane(fn)
 			h, p := t.Ordering.Horizon(lane, millisNow()), t.Ordering.Progress(lane)
 			w.note("horizon", fn.Name, lane, h.Millis, h.Seq, p.Settled, p.Released, p.Returned)
+			w.noteStride(lane)
 			if w.gate.ForTasks() != nil && w.gone == "" && w.metrics["statefun_timers_ignored_partitions"] == 0 {
 				w.checkHorizon(fn, t.Partition, h.Millis)
 			}

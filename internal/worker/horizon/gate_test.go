@@ -54,7 +54,6 @@ func (*member) Direct(int32) bool                                            { r
 func (*member) Sort(_, _ func(protocol.Envelope) bool)                       {}
 func (*member) Realign(int)                                                  {}
 func (*member) InTransit() bool                                              { return false }
-func (*member) IsDown(protocol.TypeName) bool                                { return false }
 func (*member) IsFullOf(protocol.TypeName) bool                              { return false }
 func (*member) Get([]byte) ([]byte, error)                                   { return nil, nil }
 func (*member) Scan(_, _ []byte, _ int, _ func(_, _ []byte) error) error     { return nil }
@@ -80,6 +79,7 @@ func newPair(t *testing.T, of *module.Module) *pair {
 func (p *pair) join(partition int32, of *module.Module) *member {
 	m := &member{group: p, throttled: map[*task.Source]bool{}}
 	m.task = task.New(task.Config{Partition: partition, Store: m, Registry: states.NewRegistry(), Ready: func(*task.Queue) {}, Held: func(int64) {}})
+	p.check(m.task.Timers.Rewind())
 	for _, topic := range []string{"mailbox", "orders", "payments", "prices"} {
 		s := task.NewSource(topic, partition, [16]byte{}, state.Progress{})
 		s.Ingress, p.ends[module.TopicPartition{Topic: topic, Partition: partition}] = topic != "mailbox", 0

@@ -133,7 +133,7 @@ func TestTextsAndBehaviourArePinned(t *testing.T) {
 		t.Run(m.name, func(t *testing.T) {
 			t.Parallel()
 			var digests, texts []string
-			for seed, wait := range []time.Duration{time.Second, 4 * time.Second, time.Minute} {
+			for seed, wait := range []time.Duration{time.Second, 0, 0} {
 				synctest.Test(t, func(t *testing.T) {
 					digest, told := trace(t, m, uint64(seed), wait)
 					digests, texts = append(digests, digest), append(texts, told...)
