@@ -9,8 +9,6 @@ import (
 const (
 	// TimersPace stands in for timersWait where the worker paces its own work, and the module states none. It ends no wait of a timer.
 	TimersPace = time.Minute
-	// DefaultTimersWait is TimersPace.
-	DefaultTimersWait = TimersPace
 	// DefaultDrain is the drain time with which a worker stops within ten seconds.
 	DefaultDrain = 8 * time.Second
 	// longestDrain bounds the drain time, because a function that hangs holds up the rebalances of the whole group for that long.

@@ -225,7 +225,7 @@ func TestWithoutTimersWaitABrokenTopicHoldsTimersUntilItIsMended(t *testing.T) {
 		s.Order("A")
 		mend := s.Block("pay", router.Partition("A", 2))
 		s.Pay("A")
-		time.Sleep(2 * durations.DefaultTimersWait)
+		time.Sleep(2 * durations.TimersPace)
 		mend()
 		s.Expect("A", "1:order", "2:pay", "3:due")
 	})

@@ -152,7 +152,7 @@ func TestByTimeAServerMayFailRequestsAsItStopsAndAsItStarts(t *testing.T) {
 		ids := s.payInOutage(2, 503)
 		time.Sleep(time.Second)
 		s.server.Outage.Store(lab.NoProxy)
-		time.Sleep(2 * durations.DefaultTimersWait)
+		time.Sleep(2 * durations.TimersPace)
 		s.server.Outage.Store(503)
 		time.Sleep(10 * time.Second)
 		s.expectPaid(ids)
@@ -220,7 +220,7 @@ func TestAPausedAddressHoldsTimersUntilItIsSkipped(t *testing.T) {
 		s.payment(0, "status 502")
 		time.Sleep(2 * lab.ToPay)
 		s.changePayment(control.ActionPause)
-		time.Sleep(2 * durations.DefaultTimersWait)
+		time.Sleep(2 * durations.TimersPace)
 		waited := time.Since(due)
 		s.changePayment(control.ActionSkip)
 		if late := s.Lateness("A", due); late < waited || late > waited+3*time.Second {
@@ -255,7 +255,7 @@ func TestAReloadToAnotherServerEndsTheWait(t *testing.T) {
 		ids := s.payInOutage(1, lab.NoProxy)
 		time.Sleep(2 * lab.ToPay)
 		file.Change(s.server.URL, lab.NewMortalServer(t, s).URL)
-		time.Sleep(2 * durations.DefaultTimersWait) // A call in flight ends as it began.
+		time.Sleep(2 * durations.TimersPace) // A call in flight ends as it began.
 		s.Expect(ids[0], "1:order", "2:pay", "3:due")
 	})
 }
