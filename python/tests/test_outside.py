@@ -28,8 +28,8 @@ def shop(order="time"):
         if isinstance(word, sf.Answer):
             word = "answer"
             ctx.send(order, ctx.id, "reminder", after=MINUTE)
-        if word in ("request", "tell"):
-            ctx.request(bank, sf.Request(answer=word == "request"))
+        if word in ("request", "fetch", "tell"):
+            ctx.request(bank, sf.Request(answer=word != "tell"))
         if word == "ask":
             ctx.send("far/quote", ctx.id, word)
         if word in ("request", "tell", "ask", "bill"):
@@ -174,3 +174,80 @@ def test_only_a_delay_can_count_from_the_clock(has_date):
 
     with pytest.raises(ValueError, match=r"only a delay \(after=…\) can count from the clock"):
         TestKit(app).send(bill, "a", "go")
+
+
+def quoting(topic, cause):
+    """The order gives the quote a minute. The quote replies to a nudge, or after the seconds that the question names."""
+    app = sf.App("t", backlog_order="time")
+
+    @app.function(topic=topic, times_out=["quote"])
+    def order(ctx: sf.Context, word: str | int) -> None:
+        if isinstance(word, int):
+            ctx.send(quote, ctx.id, word)
+            ctx.send(order, ctx.id, "timeout", after=MINUTE)
+        else:
+            ctx.publish("out", word)
+        if word == "reply":
+            ctx.send(order, ctx.id, "reminder", after=20 * SECOND)
+
+    @app.function(topic="nudges" if cause == "record" else [])
+    def quote(ctx: sf.Context, word: str | int) -> None:
+        if isinstance(word, str):
+            ctx.send(order, ctx.id, "reply")
+        elif word:
+            ctx.send(quote, ctx.id, "ready", after=word * SECOND)
+
+    return app
+
+
+@pytest.mark.parametrize("seed", [None, 1, 2])
+@pytest.mark.parametrize("topic", ["in", []])  # Without a topic, no module says that the quote is behind the order.
+@pytest.mark.parametrize("cause", ["timer", "record"])
+@pytest.mark.parametrize(
+    ("seconds", "want"), [(30, "reply reminder timeout later"), (50, "reply timeout reminder later"), (90, "timeout reply reminder later")]
+)
+def test_a_reply_keeps_the_later_time_of_its_cause(seed, topic, cause, seconds, want):
+    kit = TestKit(quoting(topic, cause), seed=seed)
+    with kit.outage():
+        kit.send("t/order", "a", seconds if cause == "timer" else 0)
+        kit.advance(seconds * SECOND)
+        if cause == "record":
+            kit.produce("nudges", "nudge", key="a")
+        kit.advance(10 * MINUTE)
+        kit.send("t/order", "a", "later")
+        kit.advance(HOUR)
+    waits_for_timeout = topic and seconds > 60
+    assert [seen(kit, MINUTE - SECOND), seen(kit, SECOND)] == (["", want] if waits_for_timeout else [want, ""])
+
+
+def test_an_answer_ends_only_one_of_two_waits():
+    kit = TestKit(shop())
+    with kit.outage():
+        kit.produce("in", "fetch", key="a")
+        kit.produce("in", "fetch", key="a")
+        kit.advance(10 * MINUTE)
+        kit.produce("in", "later", key="a")
+        kit.advance(HOUR)
+    for request, want in zip(kit.requests("bank"), ["fetch fetch answer", "answer later"], strict=True):
+        kit.answer(request, sf.Answer(status=200))
+        assert seen(kit) == want
+
+
+@pytest.mark.parametrize(("order", "want"), [({"backlog_order": "time"}, HOUR + MINUTE), ({}, MINUTE + SECOND / 2000)])
+def test_only_by_time_the_worker_gives_a_delay_from_the_clock_a_new_time_in_whole_milliseconds(order, want):
+    app = sf.App("t", **order)
+
+    @app.function
+    def bill(ctx: sf.Context, word: str) -> None:
+        if word == "bill":
+            ctx.send(bill, ctx.id, "deadline", after=MINUTE, from_clock=True)
+        else:
+            ctx.publish("out", ctx.now().isoformat())
+
+    kit = TestKit(app)
+    start = kit.now
+    kit.advance(SECOND / 2000)
+    with kit.outage():
+        kit.send(bill, "a", "bill")
+        kit.advance(HOUR)
+    assert seen(kit, MINUTE) == (start + want).isoformat()

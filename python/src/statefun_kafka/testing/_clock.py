@@ -40,8 +40,8 @@ class Clock(WideCalls):
 
     def _deliver(self) -> None:
         super()._deliver()
-        if self._has_answer and not self._present:
-            self._resume()
+        while self._has_answer and not self._present:
+            self._replay()
 
     @contextmanager
     def outage(self) -> Iterator[None]:
@@ -85,16 +85,17 @@ class Clock(WideCalls):
         self._waits.forget_messages()
         return backlog
 
+    def _take_sorted(self) -> list[Unread]:
+        return sorted(self._take_unread(), key=lambda each: each.time)
+
     def _resume(self) -> None:
         """Goes through all that has waited, in the order of its times. What still has to wait becomes a backlog once more."""
-        self._waits.forget_work(self.now)
-        backlog = sorted(self._take_unread(), key=lambda each: each.time)
         if self._app.backlog_order == "time":
-            self._replay(backlog)
+            self._replay()
             self._deliver()
             return
         try:
-            for each in backlog:
+            for each in self._take_sorted():
                 self._next_held = each.time
                 self._fire_held_timers()
                 self._read([each])
@@ -109,14 +110,18 @@ class Clock(WideCalls):
             self._release(first)
             self._deliver()
 
-    def _replay(self, backlog: list[Unread]) -> None:
-        """Goes through the time of a backlog again, while the clock stands still."""
+    def _replay(self) -> None:
+        """Goes through the time of a backlog again, while the clock stands still. It stops at an awaited answer."""
+        self._waits.forget_work(self.now)
+        backlog = self._take_sorted()
         end = self._present = self.now
         self.now = min([end, *(each.time for each in backlog[:1]), *(each.time for each in self._waiting)])
         try:
             at = 0
-            while at < len(backlog) and not self._has_answer:
+            while at < len(backlog):
                 self._fire_timers(max(backlog[at].time, self.now))
+                if self._has_answer:
+                    break
                 timer = self._due_timers(end)[0]
                 if not (taken := self._call_wide(backlog[at : at + WIDEST], timer.due if timer else None)):
                     self._read([backlog[at]])
@@ -144,4 +149,4 @@ class Clock(WideCalls):
     def _read(self, backlog: list[Unread]) -> None:
         for each in backlog:
             with self._at_time(each.time):
-                self._queue(each.way, each.value)
+                self._queue(each.way, each.value, is_answer=each.is_answer)

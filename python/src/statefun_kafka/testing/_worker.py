@@ -98,6 +98,7 @@ class Unread(NamedTuple):
     time: datetime
     way: Way
     value: bytes
+    is_answer: bool = False  # It has ended a wait of its receiver, and must not end another.
 
 
 @dataclass
@@ -210,16 +211,18 @@ class Worker:
         target = address(head, id)
         self._queue(Way(target, address(function_head(sender.function), sender.id)) if sender else Way(target, topic=topic), value)
 
-    def _queue(self, way: Way, value: bytes, timer: Waiting | None = None) -> None:
+    def _queue(self, way: Way, value: bytes, timer: Waiting | None = None, is_answer: bool = False) -> None:
         time = self._time or self.now
         self._count += 1
-        answered = None if timer or self._workers_are_down else self._end_work(way, value)
-        if answered and (answered < self.now or not self._present):
-            self._unread.insert(0, Unread(answered, way, value))  # The address goes on from that time, with what has waited.
+        reached = None if timer or is_answer or self._workers_are_down else self._end_work(way, value)
+        if reached and (reached < self.now or not self._present):
+            # The address goes on from that time, with what has waited. A reply that a later record or timer has caused keeps that time.
+            time = max(reached, self._time) if way.sender and self._time else reached
+            self._unread.insert(0, Unread(time, way, value, is_answer=True))
             self._has_answer = True
             return
-        if self._workers_are_down or (not timer and self._must_wait(way, value, time)):
-            self._unread.append(Unread(time, way, value))
+        if self._workers_are_down or (not timer and self._must_wait(way, value, time, is_answer)):
+            self._unread.append(Unread(time, way, value, is_answer))
             self._waits.note_message(way.target, time)
             return
         if head_of(way.target) in self._waits.down:
@@ -233,10 +236,12 @@ class Worker:
             return None
         return self._waits.end_work(way.target, way.sender, self._clock)
 
-    def _must_wait(self, way: Way, value: bytes, time: datetime) -> bool:
+    def _must_wait(self, way: Way, value: bytes, time: datetime, is_answer: bool) -> bool:
         if not self._waits.is_active:
             return False
         _, timers = self._due_timers(time)
+        if is_answer and timers.get(way.target, time) < time:  # The timer waits for another answer.
+            return True
         if self._app.backlog_order == "time":
             is_record = not way.sender and MessageInfo("", value).topic is not None
             return self._waits.holds_by_time(way, time, is_record, timers, self._clock)
@@ -541,7 +546,7 @@ class Worker:
         if delayed.due is not None:
             due = _date(delayed.due, delayed.value)
             return Waiting(due, self._count, sender, delayed, max(due, self._time or self.now), is_from_clock=False)
-        if FROM_CLOCK in dict(read_headers(delayed.value)):
+        if self._app.backlog_order == "time" and FROM_CLOCK in dict(read_headers(delayed.value)):
             start = self._clock
             delayed = delayed._replace(value=_sent_for(delayed.value, start + delay))
         elif self._present and self._is_workflow(sender):
@@ -580,9 +585,9 @@ def _time_of_run(wake: bytes, delay: timedelta) -> datetime:
 
 
 def _sent_for(value: bytes, due: datetime) -> bytes:
-    """A message whose delay counts from the clock, as a worker delivers it: with its date as its time."""
+    """A message whose delay counts from the clock, as a worker delivers it: with its date as its time, in whole milliseconds."""
     kept = b"".join(header(*each) for each in read_headers(value) if each[0] not in (FROM_CLOCK, SENT, MICROS))
-    return typed_value(*read_value(value)) + kept + exact_time(microseconds(due)) + header(SENT, b"%d" % milliseconds(due))
+    return typed_value(*read_value(value)) + kept + header(SENT, b"%d" % milliseconds(due))
 
 
 def _needs_no_advance(message: Delayed) -> bool:
