@@ -213,3 +213,61 @@ func TestATimeoutOfAWorkflowCountsFromItsRunUnlessItHasSentSomething(t *testing.
 	k.Produce("approvals", "bob", Approval{})
 	expectEvents(t, k, "bob=approved")
 }
+
+func TestAHeldStepTimesOutAfterItsWholeTerm(t *testing.T) {
+	for _, order := range []sf.Options{{BacklogOrder: sf.ByArrival}, {BacklogOrder: sf.ByTime}} {
+		check := workflow.Act(func(ctx context.Context, _ string) error { return ctx.Err() })
+		k := sftest.New(t, sf.New("t", order, workflow.Func("checking", Checking{Check: check}, sf.In[string]{Topic: "words"})))
+		k.Hold("check")
+		afterAnHour(k, func() { k.Produce("words", "ada", "in a backlog") })
+		k.Advance(time.Second)
+		k.Produce("words", "bob", "live")
+		k.Advance(term - 2*time.Second)
+		expectEvents(t, k)
+		k.Advance(time.Second)
+		expectEvents(t, k, "ada=too late")
+		k.Advance(time.Second)
+		expectEvents(t, k, "bob=too late")
+	}
+}
+
+// Checking gives its step a term.
+type Checking struct {
+	Check  workflow.Action[string] `step:"check,cancellable"`
+	Events workflow.Out[string]    `topic:"events"`
+}
+
+func (c *Checking) Run(ctx *workflow.Context, word string) error {
+	inTime, stop := ctx.WithTimeout(term)
+	defer stop()
+	if late := c.Check.Run(inTime, word); late != nil {
+		return c.Events.Publish(ctx, ctx.ID()+"=too late")
+	}
+	return nil
+}
+
+// Dunning publishes the time of its deadline.
+type Dunning struct {
+	Due   sf.Timer[Timeout] `timer:"due,clock"`
+	Times sf.Out[time.Time] `topic:"times"`
+}
+
+func (d *Dunning) Bill(ctx *sf.Context, _ string) error {
+	d.Due.After(ctx, term, Timeout{})
+	return nil
+}
+
+func (d *Dunning) Remind(ctx *sf.Context, _ Timeout) error {
+	d.Times.Publish(ctx, ctx.Time())
+	return nil
+}
+
+func TestADeadlineFromTheClockHasItsDateAsItsTime(t *testing.T) {
+	k := sftest.New(t, sf.New("t", sf.Options{BacklogOrder: sf.ByTime}, sf.Func("dunning", Dunning{}, sf.In[string]{Topic: "words"})))
+	afterAnHour(k, func() { k.Produce("words", "ada", "bill") })
+	date := k.Now().Add(term)
+	afterAnHour(k, func() {}) // So the date is neither the clock, nor does it follow from the record.
+	if got := sftest.Published[time.Time](k, "times"); len(got) != 1 || !got[0].Equal(date) {
+		t.Errorf("got %v, want %v", got, date)
+	}
+}

@@ -98,7 +98,8 @@ func (h *Harness) noteAwaited(self protocol.Address, answer *protocol.Answer) {
 }
 
 // placeAnswer ends the wait that a message answers, if any, and gives it the time that its address has reached.
-func (h *Harness) placeAnswer(in *message) {
+// A reply that a later record or a timer has caused keeps that later time. The test's own messages have no cause.
+func (h *Harness) placeAnswer(in *message, caused time.Time) {
 	i := slices.IndexFunc(h.awaited, func(a awaited) bool {
 		switch {
 		case a.asker != in.target:
@@ -114,7 +115,7 @@ func (h *Harness) placeAnswer(in *message) {
 	}
 	ended := h.awaited[i]
 	h.awaited = slices.Delete(h.awaited, i, i+1)
-	in.time, in.isAnswer = ended.time.Add(h.clock().Sub(ended.began)), true
+	in.time, in.isAnswer = later(ended.time.Add(h.clock().Sub(ended.began)), caused), true
 	for i := range h.awaited { // No clock runs while earlier work is being answered.
 		if a := &h.awaited[i]; a.isRequest() == ended.isRequest() && (a.isRequest() || !a.time.Add(tolerance).Before(ended.time)) {
 			a.began = h.clock()
@@ -141,8 +142,10 @@ func (h *Harness) freeAt(in *message, kind waiter) (at time.Time) {
 		case isAsker && kind == ofTimer:
 		case isAsker && kind == ofRecord && a.isRequest(): // Records go at twice the speed of the clock.
 			free = a.sent.Add((in.time.Sub(a.time) - precision) / 2)
-		case !a.isRequest() || !h.isBehind(in.target.Type, a.asker.Type):
+		case !h.isBehind(in.target.Type, a.asker.Type):
 			continue
+		case !a.isRequest(): // The functions behind a question wait only for the timers that it holds.
+			free = a.began.Add(h.lastHeldBy(&a, in.time).Sub(a.time))
 		}
 		if end := a.began.Add(a.patience); end.Before(free) {
 			free = end
@@ -150,6 +153,17 @@ func (h *Harness) freeAt(in *message, kind waiter) (at time.Time) {
 		at = later(at, free)
 	}
 	return at
+}
+
+// lastHeldBy returns the last date before a time at which the asker has a timer, or else the time of its question.
+func (h *Harness) lastHeldBy(a *awaited, before time.Time) time.Time {
+	last := a.time
+	for i := 0; i < len(h.timers) && h.timers[i].at.Before(before); i++ {
+		if t := &h.timers[i]; t.target == a.asker && !t.isFromClock {
+			last = later(last, t.at)
+		}
+	}
+	return last
 }
 
 // firesAt returns the time of the clock at which a timer fires, unless an answer comes before.
@@ -162,15 +176,14 @@ func (h *Harness) firesAt(t *timer) time.Time {
 }
 
 // goesAt is firesAt for another message. It waits behind the earlier timers of its address.
-func (h *Harness) goesAt(in *message) time.Time {
-	if in.isAnswer {
-		return time.Time{}
+func (h *Harness) goesAt(in *message) (at time.Time) {
+	switch {
+	case in.isAnswer:
+	case in.isRecord():
+		at = h.freeAt(in, ofRecord)
+	default:
+		at = h.freeAt(in, ofFunction)
 	}
-	kind := ofFunction
-	if in.isRecord() {
-		kind = ofRecord
-	}
-	at := h.freeAt(in, kind)
 	for i := 0; i < len(h.timers) && !h.timers[i].at.After(in.time); i++ {
 		if t := &h.timers[i]; t.target == in.target {
 			at = later(at, h.firesAt(t))
@@ -185,7 +198,8 @@ func (h *Harness) firstHeld() iter.Seq[int] {
 		seen := map[protocol.Address]bool{}
 		for i := range h.held {
 			if to := h.held[i].target; !seen[to] {
-				if seen[to] = true; !yield(i) {
+				seen[to] = true
+				if !yield(i) {
 					return
 				}
 			}
@@ -199,7 +213,7 @@ func (h *Harness) admit() {
 	clock := h.clock()
 	h.queue = slices.DeleteFunc(h.queue, func(in message) bool {
 		isBehindHeld := slices.ContainsFunc(h.held, func(other message) bool { return other.target == in.target && !other.time.After(in.time) })
-		if in.isAnswer || !isBehindHeld && !h.goesAt(&in).After(clock) {
+		if !in.isAnswer && !isBehindHeld && !h.goesAt(&in).After(clock) { // An answer may have freed earlier timers.
 			return false
 		}
 		place := slices.IndexFunc(h.held, func(other message) bool { return other.time.After(in.time) })

@@ -114,3 +114,69 @@ func TestInTheOrderOfTimeAQuestionToAnotherProgramHasItsWholeTimeout(t *testing.
 		t.Errorf("got %q", all)
 	}
 }
+
+// quoting is an order that gives a quote a minute. The quote replies to a nudge, or after the delay that the question names.
+func quoting(got *[]string) (order, quote statefun.Function) {
+	order.Type, quote.Type = "t/order", "t/quote"
+	order.Invoke = statefun.ByType(statefun.On(statefun.String, func(ctx *statefun.Context, word string) error {
+		if _, err := time.ParseDuration(word); err == nil {
+			ctx.Send(quote.Type.At("a"), statefun.String.Of(word))
+			ctx.SendAfter(time.Minute, ctx.Self(), statefun.String.Of("timeout"))
+			return nil
+		}
+		*got = append(*got, word)
+		if word == "reply" {
+			ctx.SendAfter(20*time.Second, ctx.Self(), statefun.String.Of("reminder"))
+		}
+		return nil
+	}))
+	quote.Invoke = statefun.ByType(statefun.On(statefun.String, func(ctx *statefun.Context, word string) error {
+		if delay, err := time.ParseDuration(word); err != nil {
+			ctx.Send(order.Type.At("a"), statefun.String.Of("reply"))
+		} else if delay > 0 {
+			ctx.SendAfter(delay, ctx.Self(), statefun.String.Of("ready"))
+		}
+		return nil
+	}))
+	return order, quote
+}
+
+func TestInTheOrderOfTimeAReplyKeepsTheLaterTimeOfItsCause(t *testing.T) {
+	for _, c := range []struct {
+		takes              time.Duration
+		isBehind           bool // then the quote waits for the timeout of the order
+		atOnce, afterwards string
+	}{
+		{30 * time.Second, true, "reply reminder timeout later", ""},
+		{50 * time.Second, true, "reply timeout reminder later", ""},
+		{90 * time.Second, true, "", "timeout reply reminder later"},
+		{90 * time.Second, false, "timeout reply reminder later", ""},
+	} {
+		for _, question := range []string{c.takes.String(), "0"} {
+			var got []string
+			order, quote := quoting(&got)
+			d := statefuntest.Deployment{BacklogByTime: true, TimesOut: map[statefun.TypeName][]statefun.TypeName{order.Type: {quote.Type}}}
+			if c.isBehind {
+				d.Reached = []statefun.TypeName{quote.Type}
+			}
+			h := statefuntest.NewWith(t, []statefun.Function{order, quote}, statefuntest.Deployed(d))
+			h.Outage(func() {
+				h.Send(order.Type.At("a"), statefun.String.Of(question))
+				h.Advance(c.takes)
+				if question == "0" {
+					h.Send(quote.Type.At("a"), statefun.String.Of("nudge"))
+				}
+				h.Advance(10 * time.Minute)
+				h.Send(order.Type.At("a"), statefun.String.Of("later"))
+				h.Advance(time.Hour)
+			})
+			h.Advance(59 * time.Second)
+			atOnce := strings.Join(got, " ")
+			got = nil
+			h.Advance(time.Second)
+			if afterwards := strings.Join(got, " "); atOnce != c.atOnce || afterwards != c.afterwards {
+				t.Errorf("%+v, question %s: got %q, and after a minute %q", c, question, atOnce, afterwards)
+			}
+		}
+	}
+}
