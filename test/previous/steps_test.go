@@ -25,7 +25,6 @@ var steps = []step{
 	}},
 	{quotation: "Give each saga [`times_out`]", edits: []edit{
 		{"examples/order-python/order.py", `(topic="orders")`, `(topic="orders", times_out=["stock", "card"])`},
-		{"examples/billing-python/billing/subscriptions.py", `(topic="usage",`, `(topic="usage", times_out=["invoicing"],`},
 	}},
 }
 
