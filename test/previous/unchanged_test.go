@@ -90,26 +90,35 @@ func (c *checkout) unchangedTests(t *testing.T, folder string) (tests []string) 
 		if !strings.HasPrefix(test, "Test") || test == "TestMain" {
 			continue
 		}
-		used, isSame := []string{test}, true
+		isSame := true
 		var inputs []string
-		for i := 0; i < len(used); i++ {
-			d := released[used[i]]
-			isSame = isSame && d.source == today[used[i]].source && used[i] != readsAllPages
-			if slices.Contains(offerAll, used[i]) {
-				continue
+		for _, name := range usedBy(test, released) {
+			isSame = isSame && released[name].source == today[name].source && name != readsAllPages
+			if !slices.Contains(offerAll, name) {
+				inputs = append(inputs, c.inputsIn(t, released[name].strings)...)
 			}
-			for _, name := range d.names {
-				if _, isDeclared := released[name]; isDeclared && !slices.Contains(used, name) {
-					used = append(used, name)
-				}
-			}
-			inputs = append(inputs, c.inputsIn(t, d.strings)...)
 		}
 		if isSame && len(inputs) > 0 && !slices.ContainsFunc(inputs, func(path string) bool { return !c.isUnchanged(t, path) }) {
 			tests = append(tests, test)
 		}
 	}
 	return tests
+}
+
+// usedBy returns a test and the declarations that it leads to, except by way of offerAll.
+func usedBy(test string, all map[string]declaration) []string {
+	used := []string{test}
+	for i := 0; i < len(used); i++ {
+		if slices.Contains(offerAll, used[i]) {
+			continue
+		}
+		for _, name := range all[used[i]].names {
+			if _, isDeclared := all[name]; isDeclared && !slices.Contains(used, name) {
+				used = append(used, name)
+			}
+		}
+	}
+	return used
 }
 
 // readsAllPages is the function by which a test of test/docs gets pages that it does not name.
