@@ -1,6 +1,7 @@
 package timers
 
 import (
+	"fmt"
 	"hash/fnv"
 	"strconv"
 	"strings"
@@ -17,7 +18,10 @@ import (
 // All held messages of one sender for one address have the same token, whose row leads to the last of
 // them. That keeps the sender's order without any memory.
 
-const heldToken = "statefun.behind/"
+const (
+	heldToken      = "statefun.behind/"
+	heldTimerToken = heldToken + "timer/"
+)
 
 // IsHeldMessage reports whether the row of a timer has a held message.
 func IsHeldMessage(row *state.Timer) bool { return strings.HasPrefix(row.Token, heldToken) }
@@ -54,6 +58,17 @@ func (s *Service) LastHeld(to protocol.Address, from Sender) (last Ref, found bo
 func (s *Service) HoldMessage(e protocol.Envelope, from Sender, date int64) Ref {
 	s.heldMessages[e.Target.Type]++
 	return s.Add(date, state.Timer{Sender: e.Target.ID, Token: string(from), Envelope: protocol.AppendEnvelope(nil, e)})
+}
+
+// HoldTimer stores the timer of another id that has fired. It is a barrier until it fires here too.
+func (s *Service) HoldTimer(e protocol.Envelope, date int64) {
+	token := fmt.Sprint(heldTimerToken, s.rows.Seq())
+	s.raise(&Timer{Timer: state.Timer{Token: token}, Ref: s.HoldMessage(e, Sender(token), date), Message: e}, date)
+}
+
+// isBarrier reports whether a row stands for a timer, and not for a message without a delay.
+func isBarrier(row *state.Timer) bool {
+	return !IsHeldMessage(row) || strings.HasPrefix(row.Token, heldTimerToken)
 }
 
 func (s *Service) countGone(m *Timer) {

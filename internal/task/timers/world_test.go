@@ -34,13 +34,14 @@ func newWorld() *world {
 	return must(w, w.Rewind())
 }
 
-func (w *world) Lane(fn protocol.TypeName) int     { return strings.Compare(fn.Name, "f") }
-func (w *world) Horizon(lane int, _ int64) Horizon { return w.gate[lane] }
-func (w *world) Progress(int) Progress             { return w.progress }
-func (w *world) Rules() Rules                      { return w.rules }
-func (w *world) Unfinished(protocol.Address) int   { return w.unfinished }
-func (w *world) Hurry(protocol.Address)            { w.hurried++ }
-func (w *world) Wake(protocol.Address)             { w.woken++ }
+func (w *world) Lane(fn protocol.TypeName) int        { return strings.Compare(fn.Name, "f") }
+func (w *world) Horizon(lane int, _ int64) Horizon    { return w.gate[lane] }
+func (w *world) Progress(int) Progress                { return w.progress }
+func (w *world) Rules() Rules                         { return w.rules }
+func (w *world) IsStuck(protocol.Address, int64) bool { return false }
+func (w *world) Unfinished(protocol.Address) int      { return w.unfinished }
+func (w *world) Hurry(protocol.Address)               { w.hurried++ }
+func (w *world) Wake(protocol.Address)                { w.woken++ }
 
 func (w *world) Interleave(m Timer, _ int64) (bool, error) {
 	if w.rules.ByTime && !w.IsParked(m.Ref) {

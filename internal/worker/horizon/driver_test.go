@@ -43,6 +43,8 @@ type driver struct {
 	leftOutAt time.Time // when a worker was last seen to leave something out
 	fired     int       // timers
 	stride    int64     // the longest that a horizon has had
+
+	latest map[[2]protocol.Address]int64 // the latest time among the messages of a sender for a receiver
 }
 
 const partitions = 3
@@ -71,6 +73,7 @@ type journey struct {
 	written time.Time
 	stops   []stop
 	held    int64 // so many of its messages have waited behind barriers
+	behind  int64 // the latest time of a message that one of those had to follow, as they have one sender
 }
 
 type stop struct {
@@ -84,6 +87,7 @@ func newDriver(t *testing.T, m mode, wait time.Duration, out io.Writer) *driver 
 	d := &driver{
 		T: t, mode: m, module: m.module(wait), out: out, topics: []string{"mailbox"},
 		logs: map[module.TopicPartition][]logRecord{}, offsets: map[module.TopicPartition]cluster.Offset{},
+		latest: map[[2]protocol.Address]int64{},
 	}
 	for _, r := range m.routes {
 		d.topics = append(d.topics, r.source())
@@ -159,17 +163,25 @@ func (d *driver) write(r route, p int32) {
 }
 
 func (d *driver) arrived(e protocol.Envelope, from module.TopicPartition, offset int64, held int) {
+	var ahead int64
+	if caller, _, _ := protocol.ParseInvocation(e.Invocation); caller != nil {
+		way := [2]protocol.Address{*caller, e.Target}
+		ahead = d.latest[way]
+		d.latest[way] = max(ahead, e.Time)
+	}
 	if record, hop, is := hopOf(e.Invocation); is {
 		s := &d.records[record].stops[hop]
 		s.reached, s.from, s.offset = true, from, offset
-		d.records[record].held += int64(held)
+		if j := d.records[record]; held > 0 {
+			j.held, j.behind = j.held+1, max(j.behind, ahead)
+		}
 	}
 }
 
 // checkHorizon is the invariant: while nothing is left out, no horizon or watermark passes a record
 // that was written before it and has not reached its address. Once one of its messages was held, a
-// record may lose a stride at each stop. A stated timersWait also ends the wait for a function, which
-// no metric need show.
+// record may lose a stride at each stop, and stays behind what the same sender has sent before. A stated
+// timersWait also ends the wait for a function, which no metric need show.
 func (d *driver) checkHorizon(fn protocol.TypeName, p int32, proven int64) {
 	if proven == millisNow() { // it counts as the present
 		proven -= Margin.Milliseconds()
@@ -183,7 +195,7 @@ func (d *driver) checkHorizon(fn protocol.TypeName, p int32, proven int64) {
 			awaited = 1
 		}
 		for hop, s := range j.stops[:awaited] {
-			upTo := j.written.UnixMilli() + min(j.held, 1)*int64(hop+1)*d.stride
+			upTo := max(j.written.UnixMilli(), j.behind) + min(j.held, 1)*int64(hop+1)*d.stride
 			if !s.reached && s.partition == p && j.path[hop] == fn && upTo < proven {
 				d.Fatalf("the horizon of %s in partition %d is %d ms past a record of %s that has not reached it (hop %d, held %d times)",
 					fn, p, proven-j.written.UnixMilli(), j.topic, hop, j.held)
