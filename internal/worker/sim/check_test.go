@@ -14,6 +14,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/lab"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/mapops"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/timed"
@@ -155,6 +156,19 @@ func (s *sim) sender(id string, place map[string]int, records map[string]ingress
 		n, err = 9, nil // it is sent last
 	}
 	return fmt.Sprint("address ", s.want[parent]), [2]int64{int64(place[parent]), int64(n)}, err == nil
+}
+
+// awaitNotices waits for the notices of timers that were late, which outlast those by a second.
+// CheckRows reports the ones that stay.
+func (s *sim) awaitNotices() {
+	wait.Every(time.Second, simSettle, func() bool {
+		for key, value := range s.FoldChangelog(s.admin) {
+			if task.KindOf(state.Row{Key: []byte(key.Key), Value: value}) == task.RowNotice {
+				return false
+			}
+		}
+		return true
+	})
 }
 
 // checkRows holds the changelog and the store against each other, and the rows that must be gone.

@@ -371,6 +371,7 @@ func (s *sim) run() {
 		s.checkTimeline(line)
 		s.checkPrograms()
 	}
+	s.awaitNotices()
 	s.stopAll()
 	s.checkRows()
 	if s.shape.rebuilt && !s.t.Failed() {
@@ -395,6 +396,7 @@ func (s *sim) again() {
 		s.loadOne(a)
 	}
 	s.settle()
+	s.awaitNotices()
 	s.stopAll()
 	s.checkRows()
 }

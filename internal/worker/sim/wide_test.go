@@ -263,7 +263,6 @@ func TestAWideCallCausesNoFailureOfItsOwn(t *testing.T) {
 	} {
 		virtual.Subtest(t, name, func(t *testing.T) {
 			var tried sync.Map
-			// A failure postpones expiry by its duration, and the programs leave only a second for that.
 			r := wideRun{count: 4, remote: c.remote, endpoint: "maxAttempts: 1, ", timeout: 200 * time.Millisecond}
 			_, want := r.narrow().play(t)
 			r.before = atRecords(func(ctx *statefun.Context, value string) error {
@@ -369,9 +368,9 @@ func TestCallsStayNarrowDuringACanary(t *testing.T) {
 	}
 }
 
-// Each record writes the state of its name, and the record "ask" also sends a request. An hour later by
-// the records' time, only that one's state may be left.
-func TestARequestInAWideCallMovesOnlyItsOwnTTLs(t *testing.T) {
+// Each record writes the state of its name, and the record "ask" also sends a request. Shortly before
+// the last state expires by the records' time, only that one may be left.
+func TestARequestInAWideCallMovesNoTTL(t *testing.T) {
 	t.Parallel()
 	for _, story := range []string{"before ask after", "before after ask"} {
 		virtual.Subtest(t, story, func(t *testing.T) {
@@ -396,7 +395,7 @@ func TestARequestInAWideCallMovesOnlyItsOwnTTLs(t *testing.T) {
 			var backlog []*kgo.Record
 			for _, value := range slices.Concat([]string{"first"}, names, []string{"read"}) { // The first call is always narrow.
 				if at = at.Add(10 * time.Second); value == "read" {
-					at = at.Add(time.Hour)
+					at = at.Add(30*time.Minute - 15*time.Second)
 				}
 				backlog = append(backlog, &kgo.Record{Topic: programs.Topics("")[0], Timestamp: at, Key: []byte("k"), Value: []byte(value)})
 			}
@@ -405,7 +404,7 @@ func TestARequestInAWideCallMovesOnlyItsOwnTTLs(t *testing.T) {
 			}
 			l.Up()
 			l.Reaches(1, "the outputs are", func() int { return len(l.Read("out")) })
-			if left := string(l.Read("out")[0].Value); left != "[ask]" || !together.Load() {
+			if left := string(l.Read("out")[0].Value); left != fmt.Sprint(names[2:]) || !together.Load() {
 				t.Errorf("the states %s are left; one call has written all: %t", left, together.Load())
 			}
 		})
