@@ -15,8 +15,7 @@ import (
 )
 
 // serverOutage runs programs live, on two workers that call them over HTTP. Their server is down in
-// the slots [from, to), which must take less than timersWait. The programs have to be few, or their
-// addresses would open a circuit.
+// the slots [from, to). The programs have to be few, or their addresses would open a circuit.
 func serverOutage(t *testing.T, g programs.Group, application string, from, to int) *programRun {
 	handler, err := statefun.NewHandler(programs.Functions("test/out", "", g...)...)
 	if err != nil {

@@ -126,7 +126,7 @@ func (r *programRun) outage(from int, pause time.Duration) {
 	// A partition that moves forgets what its addresses have processed. So the backlog waits for both workers.
 	first, second := r.Block(programs.Topics("")[0], 0), r.Block(programs.Topics("")[1], 0)
 	r.write(from, r.group.Slots())
-	time.Sleep(time.Minute) // the patience with a failing address grows with its lag
+	time.Sleep(time.Minute)
 	r.failIn.Store(1 + r.rng.Int64N(int64(40*len(r.group))))
 	r.startBoth()
 	first()
@@ -135,10 +135,17 @@ func (r *programRun) outage(from int, pause time.Duration) {
 	r.operate(at, control.ActionResume)
 }
 
+func programType(function int) protocol.TypeName {
+	return protocol.TypeName{Namespace: programs.Namespace, Name: fmt.Sprint("f", function)}
+}
+
 func (r *programRun) operate(at programs.Address, action control.Action) {
-	a := protocol.Address{Type: protocol.TypeName{Namespace: programs.Namespace, Name: fmt.Sprint("f", at.Function)}, ID: at.ID}
+	a := protocol.Address{Type: programType(at.Function), ID: at.ID}
 	var err error
 	for _, l := range r.All {
+		if l.Worker == nil {
+			continue
+		}
 		if _, err = l.Worker.Control().Change(r.T.Context(), a, control.Change{Action: action, Caller: "ann"}); err == nil {
 			return
 		}
@@ -166,15 +173,21 @@ var lateLine = regexp.MustCompile(`address=programs/(\S+) message_time_ms=(\d+)`
 // reports returns the messages that the workers have called late, and checks that operators see them.
 func (r *programRun) reports() (all []programs.Report) {
 	r.Each(func(l *lab.Lab) {
-		lines := lateLine.FindAllStringSubmatch(l.Said.Tail(1<<30), -1)
-		for _, line := range lines {
-			millis, _ := strconv.ParseInt(line[2], 10, 64)
-			all = append(all, programs.Report{Address: line[1], Slot: int(time.UnixMilli(millis).Add(time.Second).Sub(r.began) / programs.Slot)})
-		}
+		lines := r.loggedBy(l)
+		all = append(all, lines...)
 		if n := int(l.Metric("statefun_out_of_order_total")); n != len(lines) || l.HasNote(control.NoteOutOfOrder, "") != (n > 0) {
 			r.T.Errorf("%s has logged %d late messages and counted %d, or its notes say otherwise", l.Name, len(lines), n)
 		}
 	})
+	return all
+}
+
+// loggedBy returns the messages that any process of a worker has called late.
+func (r *programRun) loggedBy(l *lab.Lab) (all []programs.Report) {
+	for _, line := range lateLine.FindAllStringSubmatch(l.Said.Tail(1<<30), -1) {
+		millis, _ := strconv.ParseInt(line[2], 10, 64)
+		all = append(all, programs.Report{Address: line[1], Slot: int(time.UnixMilli(millis).Add(time.Second).Sub(r.began) / programs.Slot)})
+	}
 	return all
 }
 
@@ -200,7 +213,7 @@ func TestRandomProgramsGiveTheirLiveResultsOrSaySo(t *testing.T) {
 func judgeAfterOutage(t *testing.T, g programs.Group) []string {
 	r := newProgramRun(t, g, lab.ByTime)
 	exact, pause := g[0].Kind != programs.AnyWay, time.Duration(r.rng.IntN(2))*time.Second
-	if !exact { // longer than the watermarks wait
+	if !exact { // so that messages on undeclared ways come late
 		pause *= 8
 	}
 	r.outage(r.rng.IntN(3), pause)

@@ -46,7 +46,7 @@ func (p *Program) audit(got Results) error {
 		for _, result := range got[key] {
 			number, _ := parse(result)
 			written := ":" + in.kept
-			want, next := in.do(number, p.Acts[number])
+			want, next := in.do(p, number)
 			if expired := strings.Replace(want, written, ":", 1); result != want && result != expired {
 				return fmt.Errorf("%s has the result %s, and its earlier results lead to %s", key, result, want)
 			}
@@ -54,6 +54,9 @@ func (p *Program) audit(got Results) error {
 			least[next]++
 			most[next]++
 			most[p.Acts[number].Timer]++
+			if p.timesOther(p.Acts[number]) {
+				least[p.Acts[number].Timer]++
+			}
 		}
 		for number := range in.timers { // nothing has cancelled them
 			least[number]++
@@ -97,7 +100,7 @@ func (p *Program) Compare(got Results, reports []Report) error {
 		}
 		done[key]++
 		if affected[key] {
-			affected[p.Acts[a.Next].At.String()] = true
+			affected[p.Acts[a.Next].At.String()], affected[p.Acts[a.Timer].At.String()] = true, true
 		}
 	}
 	for _, key := range p.addresses() {
@@ -112,7 +115,7 @@ func (p *Program) Compare(got Results, reports []Report) error {
 func (p *Program) stemsFromLate(result string, reports []Report) bool {
 	number, _ := parse(result)
 	for {
-		number = slices.IndexFunc(p.Acts, func(a Act) bool { return a.Next == number })
+		number = slices.IndexFunc(p.Acts, func(a Act) bool { return a.Next == number || a.Timer == number && p.timesOther(a) })
 		if number <= 0 {
 			return false
 		}

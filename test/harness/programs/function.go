@@ -2,6 +2,7 @@ package programs
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -21,6 +22,8 @@ var Message = statefun.Text(Namespace + "/act")
 var (
 	kept    = statefun.Value[string]("kept", statefun.ExpireAfterWrite(Lifetime))
 	entries = statefun.MapOf("entries", statefun.String)
+	// keptInMap has the state kept as its only entry, see Extras.
+	keptInMap = statefun.MapOf("kept_in_map", statefun.String, statefun.ExpireAfterWrite(Lifetime))
 )
 
 // TypeName returns the name of a function.
@@ -42,8 +45,12 @@ func Functions(egress statefun.TypeName, prefix string, all ...*Program) (list [
 		ctx.Egress(egress, statefun.KafkaRecord{Topic: prefix + ResultsTopic, Key: p.Acts[number].At.String(), Value: []byte(result)})
 		return err
 	}))
+	states := []statefun.State{kept, entries}
+	if slices.ContainsFunc(all, func(p *Program) bool { return p.Extras.KeptInMap }) {
+		states = append(states, keptInMap)
+	}
 	for function := range functions {
-		list = append(list, statefun.Function{Type: TypeName(function), States: []statefun.State{kept, entries}, Invoke: invoke})
+		list = append(list, statefun.Function{Type: TypeName(function), States: states, Invoke: invoke})
 	}
 	return list
 }
@@ -62,6 +69,9 @@ func messageOf(number int) statefun.TypedValue { return Message.Of(strconv.Itoa(
 
 func (p *Program) run(ctx *statefun.Context, number int) (result string, err error) {
 	found, err := kept.Get(ctx)
+	if p.Extras.KeptInMap {
+		found, _, err = keptInMap.Lookup(ctx, "")
+	}
 	if err != nil {
 		return "", err
 	}
@@ -73,7 +83,10 @@ func (p *Program) run(ctx *statefun.Context, number int) (result string, err err
 	if a.Forget {
 		ctx.Forget()
 	}
-	if a.Write {
+	switch {
+	case a.Write && p.Extras.KeptInMap:
+		keptInMap.Set(ctx, "", strconv.Itoa(number))
+	case a.Write:
 		kept.Set(ctx, strconv.Itoa(number))
 	}
 	if a.Put {
@@ -82,7 +95,9 @@ func (p *Program) run(ctx *statefun.Context, number int) (result string, err err
 	if a.Token != "" {
 		ctx.Cancel(a.Token)
 	}
-	switch delay := time.Duration(a.Delay) * Slot; {
+	switch delay, to := time.Duration(a.Delay)*Slot, p.Acts[a.Timer].At; {
+	case p.timesOther(a):
+		ctx.SendAfter(delay, TypeName(to.Function).At(to.ID), messageOf(a.Timer))
 	case a.Timer != 0 && a.Token != "":
 		ctx.SendAfterWithToken(delay, ctx.Self(), messageOf(a.Timer), a.Token)
 	case a.Timer != 0:

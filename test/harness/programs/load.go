@@ -45,8 +45,11 @@ spec: {functions: programs/*, urlPathTemplate: %q}
 ---
 kind: io.statefun.kafka.v1/ingress
 spec: {id: programs/in, address: %q, consumerGroupId: %s, startupPosition: {type: earliest}, forwardHeaders: %t, topics: [%s]}
-`, url, brokers, consumerGroup, g[0].Seed%5 != 4, strings.Join(topics, ", "))
+`, url, brokers, consumerGroup, g.ForwardsHeaders(), strings.Join(topics, ", "))
 }
+
+// ForwardsHeaders reports whether the functions get the headers and timestamps of records.
+func (g Group) ForwardsHeaders() bool { return g[0].Seed%5 != 4 }
 
 // Slots is the first slot behind all records and timers.
 func (g Group) Slots() (n int) {

@@ -16,13 +16,14 @@ type instance struct {
 	kept    string
 	written int            // the slot of that write
 	entries []string       // sorted
-	timers  map[int]string // the acts that wait, with their tokens
+	timers  map[int]string // the acts that it has sent to itself and that wait, with their tokens
 }
 
 func newInstance() *instance { return &instance{timers: map[int]string{}} }
 
 // do returns the result of an act, and the act that it sends at once.
-func (in *instance) do(number int, a Act) (result string, next int) {
+func (in *instance) do(p *Program, number int) (result string, next int) {
+	a := p.Acts[number]
 	result = fmt.Sprint(number, ":", in.kept)
 	if a.Page {
 		page := in.entries[:min(len(in.entries), PageSize)]
@@ -43,7 +44,7 @@ func (in *instance) do(number int, a Act) (result string, next int) {
 		slices.Sort(in.entries)
 	}
 	maps.DeleteFunc(in.timers, func(_ int, token string) bool { return token != "" && token == a.Token })
-	if a.Timer != 0 {
+	if a.Timer != 0 && !p.timesOther(a) {
 		in.timers[a.Timer] = a.Token
 	}
 	return result, a.Next
@@ -58,6 +59,7 @@ type step struct {
 // live returns the steps of live processing, in which nothing takes time.
 func (p *Program) live() (steps []step) {
 	instances, events := map[Address]*instance{}, map[int]int{}
+	certain := slices.Clone(p.Records) // and the timers for other addresses that are set
 	for number, a := range p.Acts {
 		instances[a.At] = newInstance()
 		if a.Timer != 0 {
@@ -69,7 +71,7 @@ func (p *Program) live() (steps []step) {
 	}
 	for slot := range p.Slots {
 		number := events[slot]
-		if _, waits := instances[p.Acts[number].At].timers[number]; !waits && !slices.Contains(p.Records, number) {
+		if _, waits := instances[p.Acts[number].At].timers[number]; !waits && !slices.Contains(certain, number) {
 			continue
 		}
 		for number != 0 {
@@ -77,7 +79,10 @@ func (p *Program) live() (steps []step) {
 			if slot-in.written > livesFor {
 				in.kept = ""
 			}
-			result, next := in.do(number, p.Acts[number])
+			result, next := in.do(p, number)
+			if p.timesOther(p.Acts[number]) {
+				certain = append(certain, p.Acts[number].Timer)
+			}
 			steps, number = append(steps, step{number, result}), next
 		}
 	}

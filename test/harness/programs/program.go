@@ -65,7 +65,7 @@ type Act struct {
 	Write  bool   `json:"write,omitempty"` // sets the state kept to the act's number
 	Put    bool   `json:"put,omitempty"`   // puts the act's number into the map, as a text key
 	Token  string `json:"token,omitempty"` // is cancelled, and then names the timer
-	Timer  int    `json:"timer,omitempty"` // the act that the address sends to itself with a delay
+	Timer  int    `json:"timer,omitempty"` // the act that the address sends with a delay
 	Delay  int    `json:"delay,omitempty"` // in slots
 	Next   int    `json:"next,omitempty"`  // the act that it sends at once
 	Reply  bool   `json:"reply,omitempty"` // Next goes to the sender of this act
@@ -90,6 +90,16 @@ type Program struct {
 	Slots int `json:"slots"`
 	// Results are those of live processing.
 	Results Results `json:"results"`
+
+	Extras Extras `json:"-"`
+}
+
+// Extras are what only the functions of this package can do, and not those of the test kits.
+type Extras struct {
+	// OtherTimers lets some timers go to other addresses. Nothing cancels those.
+	OtherTimers bool
+	// KeptInMap makes the state kept an entry of a map.
+	KeptInMap bool
 }
 
 // Results has the results of each address in their order. A result is ACT:KEPT, with the state that
@@ -103,8 +113,11 @@ type generator struct {
 }
 
 // New returns the program of a seed.
-func New(seed uint64) *Program {
-	p := &Program{Seed: seed, Acts: []Act{{}}, Results: Results{}}
+func New(seed uint64) *Program { return NewWith(seed, Extras{}) }
+
+// NewWith is New for a program with extras.
+func NewWith(seed uint64, extras Extras) *Program {
+	p := &Program{Seed: seed, Acts: []Act{{}}, Results: Results{}, Extras: extras}
 	p.Kind, p.Topics = shapeOf(int(seed % Shapes))
 	g := generator{p, rand.New(rand.NewPCG(seed, 0)), map[int]bool{}}
 	for slot := range recordSlots {
@@ -165,20 +178,36 @@ func (g generator) add(at Address, slot, depth int) int {
 	}
 	if !g.taken[slot+delay] && (asks || g.oneIn(3)) {
 		g.taken[slot+delay] = true
-		a.Timer, a.Delay = g.add(at, slot+delay, depth-1), delay
+		to := at
+		if g.Extras.OtherTimers && !asks && g.oneIn(2) {
+			to = g.receiver(at)
+		}
+		a.Timer, a.Delay = g.add(to, slot+delay, depth-1), delay
 	}
 	switch way := g.rng.IntN(4); {
 	case asks:
 		a.Next = g.addRequests(at, slot)
 	case way == 0:
 		a.Next = g.add(at, slot, depth-1)
-	case way < 3 && g.Kind == AnyWay:
-		a.Next = g.add(g.address(g.rng.IntN(functions)), slot, depth-1)
-	case way < 3 && at.Function < functions-1:
-		a.Next = g.add(g.address(at.Function+1+g.rng.IntN(functions-1-at.Function)), slot, depth-1)
+	case way < 3 && (g.Kind == AnyWay || at.Function < functions-1):
+		a.Next = g.add(g.receiver(at), slot, depth-1)
 	}
 	return g.keep(a)
 }
+
+// receiver returns an address to which the kind of the program lets another one send, or else that one.
+func (g generator) receiver(from Address) Address {
+	switch {
+	case g.Kind == AnyWay:
+		return g.address(g.rng.IntN(functions))
+	case from.Function < functions-1:
+		return g.address(from.Function + 1 + g.rng.IntN(functions-1-from.Function))
+	}
+	return from
+}
+
+// timesOther reports whether the timer of an act goes to another address.
+func (p *Program) timesOther(a Act) bool { return a.Timer != 0 && p.Acts[a.Timer].At != a.At }
 
 // addRequests makes up to three requests, of which each follows the reply to the one before.
 func (g generator) addRequests(asker Address, slot int) (first int) {
