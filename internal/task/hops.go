@@ -25,13 +25,15 @@ func (o *Ordering) countOwnHops(c *Call, e *Effects, now time.Time) {
 		if m.Target != c.Target {
 			continue
 		}
-		if sent++; m.Time == 0 || now.UnixMilli()-m.Time <= eventtime.Precision {
+		sent++
+		if m.Time == 0 || now.UnixMilli()-m.Time <= eventtime.Precision {
 			continue
 		}
 		if hops == 0 {
 			hops = o.nextHop(q)
 		}
-		if m.OwnHops = hops; hops <= mostOwnHops {
+		m.OwnHops = hops
+		if hops <= mostOwnHops {
 			o.timers.AwaitOwn(c.Target, m.Time, q.unfinished()+sent)
 		}
 	}

@@ -73,7 +73,8 @@ func isBarrier(row *state.Timer) bool {
 
 func (s *Service) countGone(m *Timer) {
 	if fn := m.Message.Target.Type; IsHeldMessage(&m.Timer) {
-		if s.heldMessages[fn]--; s.heldMessages[fn] <= 0 {
+		s.heldMessages[fn]--
+		if s.heldMessages[fn] <= 0 {
 			delete(s.heldMessages, fn)
 		}
 	}

@@ -15,7 +15,8 @@ import (
 // Holdups returns the long waits of this worker, and its addresses that would cause such waits.
 func (g *Gate) Holdups() (all control.Holdups) {
 	add := func(q *task.Queue, since time.Time) {
-		if since = latest(since, g.resetAt); g.isLong(since) {
+		since = latest(since, g.resetAt)
+		if g.isLong(since) {
 			all.Holders = append(all.Holders, control.Holder{Function: q.Type.String(), ID: q.ID, AwaitedAs: g.nameOf(q.Type), Since: since})
 		}
 	}
