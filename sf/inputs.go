@@ -122,13 +122,14 @@ func (From[M]) bindInput(f *function) {
 
 // TimesOut says that the function's timers are timeouts for the function S. By default a timer waits
 // for the replies to earlier messages, as a deadline must. With TimesOut, it fires while S is slow or
-// down. With [Remote], S stands for all functions of other programs to which the function sends.
+// down, and states expire. With [Remote], S stands for all functions of other programs to which the
+// function sends.
 type TimesOut[S any] struct{}
 
 func (TimesOut[S]) bindInput(f *function) {
 	switch slow := f.builder.byType[reflect.TypeFor[S]()]; {
-	case len(f.timers) == 0:
-		f.refuse("it has sf.TimesOut, but no timer: give sf.TimesOut to the function that has the timer")
+	case len(f.timers) == 0 && f.UseOfTime == "":
+		f.refuse("it has sf.TimesOut, but no timer or TTL: give sf.TimesOut to the function that has the timer")
 	case reflect.TypeFor[S]() == reflect.TypeFor[Remote]():
 		f.TimesOut = append(f.TimesOut, f.remotes()...)
 	case slow == nil:
