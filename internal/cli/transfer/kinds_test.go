@@ -374,7 +374,7 @@ var handlings = map[task.RowKind]handling{
 	task.RowHeldMessage: {rows: 1, exported: "messages that are held behind timers (1)", exempt: "the scenario tests of operators show it",
 		goesOn: func(s *stocked) { s.hears.Await(s.t, "held late 1") }},
 	task.RowNotice:    {rows: 1, exempt: "it only stands for a delayed message that is shown with its sender"},
-	task.RowHeldSince: {rows: 1, exempt: "it only tells the next owner which timers have waited"},
+	task.RowHeldSince: {exempt: "it only tells the next owner which timers have waited"},
 	task.RowQuestion:  {rows: 1, exempt: "it only tells the next owner that a timeout waits for an answer"},
 	task.RowMapMark:   {rows: 1, exempt: "it only tells the sweep of entries that nobody can read"},
 }

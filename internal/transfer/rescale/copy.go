@@ -9,7 +9,6 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/changelog"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
-	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
@@ -110,8 +109,8 @@ func (j *job) write(ctx context.Context) error {
 		}
 	}
 	for p, id := range router.IDs(j.to.partitions) {
-		for fn := range j.source.paused {
-			j.Writer.Put(ctx, changelog.Encode(j.to.changelog, int32(p), task.FunctionPause(id, fn, j.report.Command)))
+		for r := range j.source.everywhere {
+			j.Writer.Put(ctx, changelog.Encode(j.to.changelog, int32(p), r.For(id, j.report.Command)))
 			j.Meter.Add(1)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/task/eventtime"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
@@ -24,12 +25,12 @@ import (
 // source is what an application has, in a store of its own: rows and unread messages.
 type source struct {
 	layout
-	store   rowStore
-	tally   *tally
-	sources []progress
-	partly  bool                       // an ingress topic may be known to some partitions only, as in a backup
-	invalid []*kgo.Record              // messages that are none
-	paused  map[protocol.TypeName]bool // functions
+	store      rowStore
+	tally      *tally
+	sources    []progress
+	partly     bool          // an ingress topic may be known to some partitions only, as in a backup
+	invalid    []*kgo.Record // messages that are none
+	everywhere map[task.PartitionRow]bool
 	// retired is the mailbox progress of each partition as a switch writes it: under no topic id, by topics.RetiredBy.
 	retired map[int32]state.Row
 }
@@ -93,7 +94,7 @@ func (j *job) loadFrom(ctx context.Context, l layout, spans map[int32]offline.Sp
 	if err := j.CheckWhole(ctx, store, l.generation, l.partitions, offsets); err != nil {
 		return nil, err
 	}
-	s := &source{layout: l, store: store, retired: map[int32]state.Row{}, paused: map[protocol.TypeName]bool{}}
+	s := &source{layout: l, store: store, retired: map[int32]state.Row{}, everywhere: map[task.PartitionRow]bool{}}
 	if err := j.loadMailbox(ctx, s, store); err != nil {
 		return nil, err
 	}
@@ -255,7 +256,7 @@ func (j *job) count(s *source, n int32) error {
 		return err
 	}
 	s.tally.leftOut = leftOut
-	s.tally.countPauses(s.paused)
+	s.tally.countPartitionRows(s.everywhere)
 	for _, r := range s.invalid {
 		s.tally.count(kindInvalid, invalidSame(r), int64(len(r.Key)+len(r.Value)))
 	}
@@ -267,7 +268,7 @@ func invalidSame(r *kgo.Record) []byte { return append(append([]byte{}, r.Key...
 // each visits all rows that are carried, and counts the tokens that are not.
 func (s *source) each(visit func(p int32, c *carried) error) (leftOut int64, err error) {
 	for p := range s.partitions {
-		w := &walker{store: s.store, partition: p, mailbox: s.mailbox, paused: s.paused, visit: func(c *carried) error { return visit(p, c) }}
+		w := &walker{store: s.store, partition: p, mailbox: s.mailbox, everywhere: s.everywhere, visit: func(c *carried) error { return visit(p, c) }}
 		if err := w.walk(); err != nil {
 			return 0, err
 		}

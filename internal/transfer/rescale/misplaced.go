@@ -152,7 +152,7 @@ func isState(kind byte) bool { return kind == state.KindValue || kind == state.K
 func (r *repair) visit(partitions []int32, wrong bool, wants func(*carried) bool, take func(*carried) error) error {
 	for _, p := range partitions {
 		r.visiting = p
-		w := &walker{store: r.from.store, partition: p, mailbox: r.from.mailbox, paused: r.from.paused, visit: func(c *carried) error {
+		w := &walker{store: r.from.store, partition: p, mailbox: r.from.mailbox, everywhere: r.from.everywhere, visit: func(c *carried) error {
 			switch {
 			case c.kind == state.KindIngress && !wrong:
 				return r.topics.takeIngress(p, c, 0)

@@ -14,7 +14,6 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/transaction"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
@@ -117,7 +116,7 @@ func (r *recovery) load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.source = &source{layout: r.lost, store: store, partly: true, retired: map[int32]state.Row{}, paused: map[protocol.TypeName]bool{}}
+	r.source = &source{layout: r.lost, store: store, partly: true, retired: map[int32]state.Row{}, everywhere: map[task.PartitionRow]bool{}}
 	for p := range r.Partitions {
 		c, err := r.loadPartition(ctx, store, p, offsets[p])
 		if err == nil && c.State != CopyMissing {

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/backup"
@@ -28,7 +27,7 @@ func (r *restoration) load(ctx context.Context, file *backup.Reader) error {
 	if err != nil {
 		return err
 	}
-	r.source = &source{layout: r.from, store: store, paused: map[protocol.TypeName]bool{}, partly: true}
+	r.source = &source{layout: r.from, store: store, everywhere: map[task.PartitionRow]bool{}, partly: true}
 	r.continued, r.consumed, r.undelivered = map[string]bool{}, newConsumed(), map[string]int64{}
 	r.Meter.Phase("read the backup", 0)
 	defer r.Meter.Say()

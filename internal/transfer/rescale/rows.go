@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/router"
@@ -13,7 +12,7 @@ import (
 
 // What becomes of the kinds of rows when the count of partitions changes:
 //
-//	value, expiry   to the partition of their address, as they are; but a pause of a function to every partition
+//	value, expiry   to the partition of their address, as they are; but a task.PartitionRow to every partition
 //	pending         to the partition of their address, renumbered in the same order
 //	timer, token    to the partition of the sender's id; the timer is renumbered, its token leads to the new number
 //	progress        of an ingress partition q to partition q % N, as it is with all finished offsets; of the mailbox not at all,
@@ -57,11 +56,11 @@ func (c *carried) owner(n int32) int32 {
 // walker visits the rows of one partition that are carried over, a token directly behind its timer. What it hands out is
 // valid until visit returns.
 type walker struct {
-	store     rowStore
-	partition int32
-	mailbox   string // topic whose progress stays behind
-	visit     func(c *carried) error
-	paused    map[protocol.TypeName]bool // functions; nil: not asked for
+	store      rowStore
+	partition  int32
+	mailbox    string // topic whose progress stays behind
+	visit      func(c *carried) error
+	everywhere map[task.PartitionRow]bool // nil: not asked for
 
 	leftOut int64 // tokens without a timer, which cancel nothing
 	// order counts, for what has to stay in order, how many came before: pending rows of the address that was visited
@@ -116,9 +115,9 @@ func (w *walker) named(row state.Row) error {
 	if err != nil {
 		return err
 	}
-	if fn, is := task.ParseFunctionPause(a, name); is {
-		if w.paused != nil {
-			w.paused[fn] = true
+	if r, is := task.ParsePartitionRow(a, name); is {
+		if w.everywhere != nil {
+			w.everywhere[r] = true
 		}
 		return nil
 	}

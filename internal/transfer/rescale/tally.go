@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
 )
@@ -97,12 +96,12 @@ func (t *tally) count(kind task.RowKind, same []byte, size int64) {
 	t.kinds[kind].hashed(same)
 }
 
-// countPauses counts the row that each paused function has in each new partition.
-func (t *tally) countPauses(paused map[protocol.TypeName]bool) {
-	for fn := range paused {
+// countPartitionRows counts the rows that each new partition gets.
+func (t *tally) countPartitionRows(all map[task.PartitionRow]bool) {
+	for r := range all {
 		for range t.there {
-			row := task.FunctionPause("", fn, "") // the id and who has paused it differ
-			t.count(task.RowFunctionPause, row.Key, int64(len(row.Key)+len(row.Value)))
+			row := r.For("", "") // the id and who has paused it differ
+			t.count(task.KindOf(row), row.Key, int64(len(row.Key)+len(row.Value)))
 		}
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/task"
 	"github.com/statefun-kafka/statefun-kafka/internal/transfer/offline"
 )
 
@@ -43,7 +43,7 @@ func (j *job) readBack(ctx context.Context, spans map[int32]offline.Span) (*tall
 		return nil, err
 	}
 	read := j.Meter.Now.Done
-	s := &source{layout: j.to, store: store, tally: newTally(j.to.partitions, j.to.partitions), paused: map[protocol.TypeName]bool{}}
+	s := &source{layout: j.to, store: store, tally: newTally(j.to.partitions, j.to.partitions), everywhere: map[task.PartitionRow]bool{}}
 	s.tally.readBack = true
 	rows := int64(0)
 	for p := range j.to.partitions {
@@ -63,8 +63,8 @@ func (j *job) readBack(ctx context.Context, spans map[int32]offline.Span) (*tall
 	if err != nil {
 		return nil, err
 	}
-	s.tally.countPauses(s.paused)
-	own := 1 + len(s.paused) // of each partition: the progress of its mailbox, and a pause for each function
+	s.tally.countPartitionRows(s.everywhere)
+	own := 1 + len(s.everywhere) // of each partition: the progress of its mailbox, and the rows that all have
 	rows += int64(j.to.partitions)*int64(own) + s.tally.leftOut
 	if rows != read {
 		return nil, fmt.Errorf("topic %s has %d records for %d rows: something was written twice", j.to.changelog, read, rows)
