@@ -43,10 +43,9 @@ func TestTimersBeyondTheLimitOfParkedOnesStayHeld(t *testing.T) {
 	w.set(self, 3, "3")
 	w.fires(t)
 	equal(t, "a timer is held", w.Holds(), true)
+	equal(t, "timers that are parked", len(w.byCount.listOf), 2)
 	w.finish(0)
-	w.fires(t, 1, 2)
-	w.finish(0)
-	w.fires(t, 3)
+	w.fires(t, 1, 2, 3)
 }
 
 func TestLateTimersThatMayForgetFireApartUnlessTheyAreMany(t *testing.T) {

@@ -43,7 +43,9 @@ func (s *Service) HoldsLane(lane int) bool { return s.heldIn(lane) != nil }
 
 // HasWork reports whether TakeDue has more to do at once for messages that have waited.
 func (s *Service) HasWork() bool {
-	return len(s.byCount.free)+len(s.byCount.following) > 0 || slices.ContainsFunc(s.held, func(l *heldLane) bool { return l.pass != nil || l.missed })
+	return len(s.byCount.free)+len(s.byCount.following) > 0 || slices.ContainsFunc(s.held, func(l *heldLane) bool {
+		return l.pass != nil || l.missed || l.owesNotice(s.dueUpTo)
+	})
 }
 
 // hasOverdue reports whether a timer may be unfired although TakeDue has come to it.

@@ -27,7 +27,7 @@ func testWhatIsDueFindsRoomInAFullTransaction(t *testing.T) {
 		for _, a := range call.Arguments {
 			switch value := string(a); value {
 			case "plan":
-				r.Delay(lab.FunctionAt("reminder "+call.Target.ID), "due", int(time.Hour.Milliseconds()), "")
+				r.Delay(call.Target, "due", int(time.Hour.Milliseconds()), "")
 			case "due":
 				reminded.Add(1)
 			}
@@ -66,7 +66,7 @@ func testWhatIsDueFindsRoomInAFullTransaction(t *testing.T) {
 	release()
 	l.Until("all that is due is done", func() bool {
 		l.Jump(2 * time.Hour)
-		return reminded.Load() == reminders && len(l.Outputs()) == 2*reminders+records+1
+		return reminded.Load() == reminders && len(l.Outputs()) == reminders+records+1
 	})
 }
 
