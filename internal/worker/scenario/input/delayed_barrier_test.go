@@ -68,6 +68,9 @@ func (d *desk) obey(ctx context.Context, call *lab.Call, r *lab.Reply) error {
 		case "ask": // MESSAGE, with a timeout of 2 s
 			r.Delay(call.Target, "timeout", 2000, "")
 			r.Send(at("g", call.Target.ID), strings.Join(words[1:], " "))
+		case "patient": // the same with a minute
+			r.Delay(call.Target, "timeout", 60_000, "")
+			r.Send(at("g", call.Target.ID), strings.Join(words[1:], " "))
 		case "after": // SECONDS MESSAGE, to itself
 			seconds, _ := strconv.Atoi(words[1])
 			r.Delay(call.Target, strings.Join(words[2:], " "), 1000*seconds, "")
@@ -75,6 +78,11 @@ func (d *desk) obey(ctx context.Context, call *lab.Call, r *lab.Reply) error {
 			seconds, _ := strconv.Atoi(words[1])
 			time.Sleep(time.Duration(seconds) * time.Second)
 			r.Send(at("f", call.Target.ID), "reply")
+		case "tick": // HOW-MANY; each tells test/g, which does not reply
+			if left, _ := strconv.Atoi(words[1]); left > 1 {
+				r.Delay(call.Target, fmt.Sprint("tick ", left-1), 2000, "")
+			}
+			r.Send(at("g", d.b), "note")
 		case "cancel":
 			r.Cancel(words[1])
 		case "to": // FUNCTION ID MESSAGE
@@ -105,10 +113,11 @@ func (d *desk) mend() {
 // gets waits for all that an id of test/f is to get.
 func (d *desk) gets(id string, words ...string) {
 	d.T.Helper()
-	for i := range words {
-		words[i] = fmt.Sprint(i+1, ":", words[i])
+	var want []string
+	for i, word := range words {
+		want = append(want, fmt.Sprint(i+1, ":", word))
 	}
-	d.Expect(id, words...)
+	d.Expect(id, want...)
 }
 
 func (d *desk) rowsOf(kinds ...task.RowKind) (n int) {
@@ -349,4 +358,53 @@ func TestByTimeATimeoutOfABacklogGivesItsReplierAsLongAsLive(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestByTimeAnAddressCatchesUpAlthoughItsMessagesGetNoReply(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		d := &desk{a: lab.IDIn(0, 2, 0), b: lab.IDIn(1, 2, 0)}
+		d.Lab = lab.New(t, lab.Setting{Module: quotesModule(lab.ByTime, "test/g") + timesOut("test/g"), Topics: []string{"pay", "other"}}, d.obey)
+		putAt(d.Lab, time.Now().Add(-time.Minute), "in", 0, d.a, "tick 100")
+		d.Up()
+		time.Sleep(21 * time.Second)
+		if ticks := len(d.Outputs()[d.a]); ticks != 41 {
+			t.Errorf("%d ticks have come, want the 41 that are due", ticks)
+		}
+	})
+}
+
+func TestByTimeNoRestartBeginsATimeoutAnew(t *testing.T) {
+	for _, question := range []string{"note", "stuck"} {
+		virtual.Subtest(t, question, func(t *testing.T) {
+			d := &desk{a: lab.IDIn(0, 2, 0)}
+			d.broken.Store(true)
+			d.Lab = lab.New(t, lab.Setting{Module: quotesModule(lab.ByTime, "test/g") + timesOut("test/g"), Topics: []string{"pay", "other"}}, d.obey)
+			d.Up()
+			d.put("in", d.a, "patient", question)
+			due := time.Now().Add(time.Minute)
+			for range 2 {
+				time.Sleep(25 * time.Second)
+				d.KillAndWipe()
+				d.Up()
+			}
+			time.Sleep(time.Until(due) + 10*time.Second)
+			if got := d.Outputs()[d.a]; len(got) != 2 {
+				t.Errorf("10 s after its date the timeout has not come: %v", got)
+			}
+		})
+	}
+}
+
+func TestByTimeAnUnansweredQuestionOfABacklogHoldsNoLiveTimer(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		d := &desk{a: lab.IDIn(0, 2, 0)}
+		d.broken.Store(true)
+		d.Lab = lab.New(t, lab.Setting{Module: quotesModule(lab.ByTime, "test/g") + timesOut("test/g"), Topics: []string{"pay", "other"}}, d.obey)
+		putAt(d.Lab, time.Now().Add(-time.Hour), "in", 0, d.a, "ask stuck")
+		d.Up()
+		time.Sleep(10 * time.Second)
+		d.put("in", d.a, "after 2 rings")
+		time.Sleep(3 * time.Second)
+		d.gets(d.a, "ask", "timeout", "after", "rings")
+	})
 }
