@@ -160,7 +160,7 @@ func (r *reader) checkTargets() {
 		for _, t := range in.Topics {
 			r.checkTopicTargets(t, patterns)
 			r.checkReaches(t, patterns)
-			r.checkWays(t)
+			t.checkWays(r)
 		}
 		r.checkRoutesTo(in)
 		if len(in.Topics) > 0 { // all topics of an ingress have the same routes

@@ -55,9 +55,7 @@ func (f *findings) holderTrouble(h *control.Holder, waits []control.Wait) Troubl
 	if i := slices.IndexFunc(waits, func(w control.Wait) bool { return w.TimesOut != "" }); i >= 0 {
 		t.Advice += fmt.Sprintf(". If the timers of %s need not wait for %s, name it in their %s", waits[i].Function, h.Function, waits[i].TimesOut)
 	}
-	if command != "" { // It comes last, because a full stop behind it would be pasted as a part of the id.
-		t.Advice += ". " + command
-	}
+	t.Advice += ". " + command // It comes last, because a full stop behind it would be pasted as a part of the id.
 	return t
 }
 
@@ -72,10 +70,13 @@ func heldText(waits []control.Wait) string {
 		kinds := slices.DeleteFunc([]string{control.WaitOfRecords, control.WaitOfTimers, control.WaitOfExpiry}, func(of string) bool {
 			return !slices.ContainsFunc(waits, func(w control.Wait) bool { return w.Function == fn && w.Of == of })
 		})
+		if len(kinds) > 2 {
+			kinds = []string{kinds[0] + ", " + kinds[1], kinds[2]}
+		}
 		if fn == control.OtherFunctions {
 			fn = "other functions"
 		}
-		phrases = append(phrases, strings.Replace(strings.Join(kinds, " and "), " and ", ", ", max(len(kinds)-2, 0))+" of "+fn)
+		phrases = append(phrases, strings.Join(kinds, " and ")+" of "+fn)
 	}
 	return strings.Join(phrases, ", and ")
 }
@@ -90,16 +91,16 @@ func (f *findings) causeAndRemedy(h *control.Holder) (why, advice, command strin
 	}
 	isDown := slices.ContainsFunc(endpointTroubles(f.endpoints.Body.Endpoints), func(t Trouble) bool { return t.Function == fn.Endpoint })
 	word, whole := wording.AddressWord(h.Function+"/"+h.ID), "--function "+wording.ShellWord(h.Function)
-	const fix = "Fix the function, or let onFailure of its endpoint give such messages up"
+	const fix, look = "Fix the function, or let onFailure of its endpoint give such messages up", "To see what waits: statefun-kafka backlog"
 	switch {
 	case fn.Paused:
 		return "its function is paused", "End the pause when its cause is gone", "To resume: statefun-kafka resume " + whole
 	case h.Status == control.StatusPaused:
 		return "it is paused", "End the pause when its cause is gone", "To resume: statefun-kafka resume " + word
 	case i >= 0 && fn.Endpoint == "":
-		return "no endpoint of the module serves its function", "Add an endpoint for it to the module", ""
+		return "no endpoint of the module serves its function", "Add an endpoint for it to the module", look
 	case isDown:
-		return "the endpoint of its function serves no call", "Fix the endpoint of " + fn.Endpoint, ""
+		return "the endpoint of its function serves no call", "Fix the endpoint of " + fn.Endpoint, look
 	case h.Status == control.StatusFailing && fn.FailingAddresses > 1:
 		return fmt.Sprintf("it is one of %d addresses of its function that fail", fn.FailingAddresses), fix,
 			"To skip their messages now: statefun-kafka skip " + whole
@@ -108,5 +109,5 @@ func (f *findings) causeAndRemedy(h *control.Holder) (why, advice, command strin
 	case h.Status == control.StatusCalling:
 		return "its calls are slow, or hang", "Wait, fix the function, or let onFailure give up the calls that time out", "To skip the message now: statefun-kafka skip --abandon " + word
 	}
-	return "its messages wait for their call", "Wait, or fix what slows the function", "To see what waits: statefun-kafka backlog"
+	return "its messages wait for their call", "Wait, or fix what slows the function", look
 }

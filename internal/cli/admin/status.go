@@ -143,7 +143,7 @@ func (s *session) nextStep(t *adminapi.Trouble) string {
 	case adminapi.TroubleServiceDown, adminapi.TroubleServicePaused, adminapi.TroubleRequestsWait:
 		return t.Advice + ". To list the requests: " + s.nextCommand("requests", "--egress", t.Egress)
 	case adminapi.TroubleTimersWait:
-		if t.Address != "" && s.adminURL != "" && strings.Contains(t.Advice, ": statefun-kafka ") { // The command ends the advice.
+		if t.Address != "" && s.adminURL != "" { // A command ends the advice.
 			return t.Advice + " --admin " + wording.ShellWord(s.adminURL)
 		}
 	case adminapi.TroubleFunctionPaused:
