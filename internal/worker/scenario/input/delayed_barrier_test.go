@@ -74,6 +74,9 @@ func (d *desk) obey(ctx context.Context, call *lab.Call, r *lab.Reply) error {
 		case "after": // SECONDS MESSAGE, to itself
 			seconds, _ := strconv.Atoi(words[1])
 			r.Delay(call.Target, strings.Join(words[2:], " "), 1000*seconds, "")
+		case "at": // MILLISECONDS MESSAGE, to itself
+			millis, _ := strconv.ParseInt(words[1], 10, 64)
+			r.At(call.Target, strings.Join(words[2:], " "), time.UnixMilli(millis))
 		case "takes": // SECONDS, and then replies
 			seconds, _ := strconv.Atoi(words[1])
 			time.Sleep(time.Duration(seconds) * time.Second)
@@ -407,4 +410,22 @@ func TestByTimeAnUnansweredQuestionOfABacklogHoldsNoLiveTimer(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		d.gets(d.a, "ask", "timeout", "after", "rings")
 	})
+}
+
+func TestAHeldMessageWaitsForTheTimerThatAnEarlierTimerSets(t *testing.T) {
+	for _, reaches := range []string{chained, cycled} {
+		virtual.Subtest(t, reaches, func(t *testing.T) {
+			d := newDesk(t, "", reaches, 1)
+			deadline := time.Now().Add(6 * time.Second).UnixMilli()
+			d.put("in", d.a, "after 3 at", fmt.Sprint(deadline), "deadline")
+			time.Sleep(time.Second)
+			d.poison()
+			time.Sleep(10 * time.Second)
+			d.put("in", d.a, "paid")
+			time.Sleep(3 * time.Second)
+			d.mend()
+			d.gets(d.a, "after", "at", "deadline", "paid")
+			d.leavesNoRows()
+		})
+	}
 }
