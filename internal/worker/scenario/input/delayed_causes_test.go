@@ -128,6 +128,27 @@ func TestForgettingAnAddressLeavesTheBarrierOfAnotherIDsTimer(t *testing.T) {
 	})
 }
 
+// The calls of a slow function would give their messages the time of their end.
+func TestByTimeCallsThatHangTogetherDoNotMakeTheirFunctionCountAsSlow(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		d := newDesk(t, lab.ByTime, "", 1)
+		d.Become(func(ctx context.Context, call *lab.Call, r *lab.Reply) error {
+			time.Sleep(50 * time.Millisecond) // or the next call of the first address would correct the estimate
+			return d.obey(ctx, call, r)
+		})
+		const ids = 16
+		for _, record := range []string{"takes 5", "later"} {
+			for i := range ids {
+				d.put("in", lab.IDIn(0, 2, i), record)
+			}
+			time.Sleep(2 * time.Second)
+		}
+		for i := range ids {
+			d.gets(lab.IDIn(0, 2, i), "takes", "reply", "later")
+		}
+	})
+}
+
 // The function does not tell which message of a call has caused another.
 func TestAMessageStaysTimelyIfItsCauseFollowsALaterOneInACall(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
