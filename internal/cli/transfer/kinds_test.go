@@ -403,6 +403,9 @@ func (s *stocked) counts(args ...string) {
 	for _, k := range report.Kinds {
 		written[k.Kind] = min(k.Rows, k.WrittenRows)
 	}
+	if since, paused := written[task.RowHeldSince], written[task.RowFunctionPause]; args[0] != "backup" && since != paused {
+		s.t.Errorf("%s tells %d of %d partitions since when timers have waited", args[0], since, paused)
+	}
 	for _, d := range task.RowKinds {
 		if got, want := written[d.Kind], handlings[d.Kind].rows; want == 0 && got == 0 || want > 0 && got != want {
 			s.t.Errorf("%s has %d rows of the kind %s, want %d (0: some)", args[0], got, d.Kind, want)

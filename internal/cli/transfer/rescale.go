@@ -86,7 +86,7 @@ func runRescale(ctx context.Context, p *cli.Program, flags rescaleFlags) error {
 	cl.Close() // a rescale opens its own clients, which would wait long for brokers that are down
 	id := app.Module.Application.ID
 	report, err := command(ctx, rescale.Config{
-		ApplicationID: id, Partitions: flags.partitions, WorkDir: flags.workDir, Fence: flags.fence, Reading: app.Reading, Producing: app.Producing,
+		ApplicationID: id, Module: app.Module, Partitions: flags.partitions, WorkDir: flags.workDir, Fence: flags.fence, Reading: app.Reading, Producing: app.Producing,
 		Logger: p.Log, Progress: func(s offline.Progress) { fmt.Fprintln(p.Err, progressLine(s)) },
 		OpenDuplicates: func() (io.WriteCloser, string, error) { return createDuplicatesFile(id) },
 	})

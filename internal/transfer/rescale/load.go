@@ -98,7 +98,7 @@ func (j *job) loadFrom(ctx context.Context, l layout, spans map[int32]offline.Sp
 	if err := j.loadMailbox(ctx, s, store); err != nil {
 		return nil, err
 	}
-	return s, nil
+	return s, j.holdUnread(store, l.partitions)
 }
 
 // loadMailbox puts the unread messages behind the pending rows of their addresses.

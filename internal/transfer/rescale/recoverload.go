@@ -127,7 +127,7 @@ func (r *recovery) load(ctx context.Context) error {
 		}
 		r.report.Copies = append(r.report.Copies, c)
 	}
-	if err := errors.Join(r.retire(), r.loadUnread(ctx, store)); err != nil {
+	if err := errors.Join(r.retire(), r.loadUnread(ctx, store), r.holdUnread(store, r.Partitions)); err != nil {
 		return err
 	}
 	err = r.count(r.source, r.Partitions)

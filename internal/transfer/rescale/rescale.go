@@ -45,7 +45,7 @@ type Config struct {
 	Reading, Producing kafka.Settings
 	// WorkDir is the folder for the rows while they are sorted; empty: a temporary one. It is emptied at the end.
 	WorkDir string
-	// Module is that of the application, for Restore and Recover, which create its topics.
+	// Module is that of the application, for Restore and Recover, which create its topics. A rescale takes only its order from it.
 	Module *module.Module
 	// Fence ends open transactions of workers that are gone instead of refusing to begin.
 	Fence bool

@@ -38,7 +38,10 @@ func (r *restoration) load(ctx context.Context, file *backup.Reader) error {
 		switch {
 		case errors.Is(err, io.EOF):
 			r.report.Requests = r.requests()
-			return r.addPositions(&b, positions)
+			if err := r.addPositions(&b, positions); err != nil {
+				return err
+			}
+			return r.holdUnread(store, r.from.partitions)
 		case err != nil:
 			return err
 		case ctx.Err() != nil:
