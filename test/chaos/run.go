@@ -268,6 +268,9 @@ func (r *run) settings() (lines string) {
 	}
 	if r.options.setsTimers() {
 		lines += r.deadlines.ModuleSettings()
+		if r.options.Earlier != "" { // The timers of the last release would give up after a minute.
+			lines += "  timersWait: 1h\n"
+		}
 	}
 	return lines
 }

@@ -80,12 +80,10 @@ func ModuleTopics(prefix string) (text string) {
 	return text
 }
 
-// ModuleSettings returns lines for the application's document. With them timers outwait every fault, and a timer that waits without reason shows
-// as a hang.
+// ModuleSettings returns lines for the application's document.
 func (c *Checker) ModuleSettings() string {
-	lines := "  timersWait: 1h\n"
 	if c.WholeApplication {
-		lines += "  timersWaitFor: application\n"
+		return "  timersWaitFor: application\n"
 	}
-	return lines
+	return ""
 }
