@@ -223,12 +223,6 @@ func (c *Control) Address(ctx context.Context, a protocol.Address) (control.Addr
 	if err == nil && found.Status == control.StatusIdle {
 		_, err = c.State(ctx, a)
 	}
-	if err == nil {
-		found.HeldMessages, err = c.addresses().HeldMessages(ctx, a)
-	}
-	if found.HeldMessages > 0 && found.Status == control.StatusIdle {
-		found.Status = control.StatusWaiting
-	}
 	return found, err
 }
 

@@ -38,8 +38,10 @@ type Addresses struct {
 func (l *Addresses) List(ctx context.Context, q control.AddressQuery) (page control.AddressPage, err error) {
 	var partitions []int32
 	var calls []protocol.Address
+	var holdsMessages bool
 	if err := l.Ask(ctx, func(t Tasks) {
 		partitions = t.Partitions()
+		holdsMessages = slices.ContainsFunc(partitions, func(p int32) bool { return t.Task(p).Timers.HasHeldMessages() })
 		if q.Status == control.StatusCalling {
 			calls = slices.Collect(t.Calls())
 		}
@@ -76,6 +78,9 @@ func (l *Addresses) List(ctx context.Context, q control.AddressQuery) (page cont
 	case control.StatusWaiting:
 		stored(state.KindPending)
 		inMemory()
+		if holdsMessages { // They have no index by receiver, but most receivers have state.
+			stored(state.KindValue)
+		}
 	case control.StatusIdle:
 		stored(state.KindValue)
 	default:
@@ -89,7 +94,7 @@ func (l *Addresses) List(ctx context.Context, q control.AddressQuery) (page cont
 		return page, err
 	}
 	page.Next = last
-	page.Addresses, err = l.describe(ctx, addresses)
+	page.Addresses, err = l.describe(ctx, addresses, false)
 	page.Addresses = slices.DeleteFunc(page.Addresses, func(a control.Address) bool { return !has(&a, q.Status) })
 	return page, err
 }
@@ -194,7 +199,7 @@ func sorted(all []protocol.Address, q control.AddressQuery) list {
 
 // Of describes one address, whose partition the worker must run.
 func (l *Addresses) Of(ctx context.Context, a protocol.Address) (control.Address, error) {
-	list, err := l.describe(ctx, []protocol.Address{a})
+	list, err := l.describe(ctx, []protocol.Address{a}, true)
 	if err == nil && len(list) == 0 {
 		err = control.ErrNotOwned
 	}
@@ -207,7 +212,7 @@ func (l *Addresses) Of(ctx context.Context, a protocol.Address) (control.Address
 // WithStatus gives each holder the status of its address. It leaves out those whose partition has gone.
 func (l *Addresses) WithStatus(ctx context.Context, holders []control.Holder) (list []control.Holder, err error) {
 	for _, h := range holders {
-		described, err := l.describe(ctx, []protocol.Address{{Type: protocol.SplitTypeName(h.Function), ID: h.ID}})
+		described, err := l.describe(ctx, []protocol.Address{{Type: protocol.SplitTypeName(h.Function), ID: h.ID}}, false)
 		if err != nil {
 			return nil, err
 		}
@@ -220,13 +225,18 @@ func (l *Addresses) WithStatus(ctx context.Context, holders []control.Holder) (l
 }
 
 // describe says how addresses stand. It leaves out those whose partition the worker does not run any more.
-func (l *Addresses) describe(ctx context.Context, addresses []protocol.Address) ([]control.Address, error) {
+// Held messages are read from disk, so without countsHeld it only finds out whether an address is idle.
+func (l *Addresses) describe(ctx context.Context, addresses []protocol.Address, countsHeld bool) ([]control.Address, error) {
+	mayHold := map[protocol.Address]*state.Senders{}
 	list, known := make([]control.Address, 0, len(addresses)), make([]protocol.Address, 0, len(addresses))
 	if err := l.Ask(ctx, func(t Tasks) {
 		for _, a := range addresses {
 			p := router.Partition(a.ID, l.Count)
 			if of := t.Task(p); of != nil {
 				list, known = append(list, describe(a, p, of.Status(a))), append(known, a)
+				if of.Timers.HeldMessages(a.Type) > 0 {
+					mayHold[a] = of.Timers.Senders()
+				}
 			}
 		}
 	}); err != nil {
@@ -236,8 +246,27 @@ func (l *Addresses) describe(ctx context.Context, addresses []protocol.Address) 
 		if f, is := l.Failing.Of(known[i]); is {
 			addFailure(&list[i], &f)
 		}
+		if err := addHeld(ctx, &list[i], mayHold[known[i]], countsHeld); err != nil {
+			return nil, err
+		}
 	}
 	return list, nil
+}
+
+func addHeld(ctx context.Context, d *control.Address, senders *state.Senders, counts bool) (err error) {
+	held := 0
+	switch {
+	case senders == nil:
+	case counts:
+		held, err = countHeld(ctx, senders, d.Address(), control.MostHeldCounted)
+		d.HeldMessages = held
+	case d.Status == control.StatusIdle:
+		held, err = countHeld(ctx, senders, d.Address(), 1)
+	}
+	if held > 0 && d.Status == control.StatusIdle {
+		d.Status = control.StatusWaiting
+	}
+	return err
 }
 
 func describe(a protocol.Address, partition int32, s task.AddressStatus) control.Address {

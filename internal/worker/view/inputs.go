@@ -113,16 +113,8 @@ func (l *Addresses) Timers(ctx context.Context, a protocol.Address, limit int) (
 	return list, err
 }
 
-// HeldMessages counts the committed held messages of an address, up to control.MostHeldCounted.
-func (l *Addresses) HeldMessages(ctx context.Context, a protocol.Address) (n int, err error) {
-	var senders *state.Senders
-	if err := l.Ask(ctx, func(t Tasks) {
-		if of := t.Task(router.Partition(a.ID, l.Count)); of != nil && of.Timers.HeldMessages(a.Type) > 0 {
-			senders = of.Timers.Senders()
-		}
-	}); err != nil || senders == nil {
-		return 0, err
-	}
+// countHeld counts the committed held messages of an address, up to a limit.
+func countHeld(ctx context.Context, senders *state.Senders, a protocol.Address, limit int) (n int, err error) {
 	err = senders.Scan(ctx, a.ID, func(_, value []byte) error { // The row of a held message belongs to its receiver.
 		timer, err := state.ParseTimer(value)
 		if err != nil || !timers.IsHeldMessage(&timer) {
@@ -132,7 +124,7 @@ func (l *Addresses) HeldMessages(ctx context.Context, a protocol.Address) (n int
 		if err == nil && e.Target == a {
 			n++
 		}
-		if n == control.MostHeldCounted {
+		if n == limit {
 			return errEnough
 		}
 		return err

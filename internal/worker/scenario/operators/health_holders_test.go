@@ -270,6 +270,16 @@ func TestHeldMessagesAreCountedAndAreNoTimers(t *testing.T) {
 			if list, err := s.Worker.Control().Timers(t.Context(), lab.FunctionAt(s.order), 10); err != nil || len(list) != 1 || list[0].Value.Size != len("due") {
 				t.Errorf("want only the deadline among the timers, got %+v, %v", list, err)
 			}
+			for status, want := range map[control.Status]int{control.StatusIdle: 0, control.StatusWaiting: 1} {
+				page, err := s.Worker.Control().Addresses(t.Context(), control.AddressQuery{Function: lab.FunctionAt(s.order).Type, Status: status, Limit: 10})
+				if err != nil || len(page.Addresses) != want {
+					t.Errorf("want %d %s orders, got %+v, %v", want, status, page.Addresses, err)
+				}
+			}
+			_, err := s.Worker.Control().Change(t.Context(), lab.FunctionAt(s.order), control.Change{Action: control.ActionSkip})
+			if err == nil || !strings.Contains(err.Error(), "Held messages cannot be skipped") {
+				t.Errorf("a skip at the order says %v", err)
+			}
 			s.changeHolder(control.Change{Action: control.ActionSkip})
 			s.Expect(s.order, "1:order", "2:due", "3:pay", "4:pay")
 			if b := s.Status().Backlog; b.HeldMessages != 0 || s.Address(s.order).HeldMessages != 0 {
