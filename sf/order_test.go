@@ -124,7 +124,7 @@ func TestAReplyToAWorkflowIsAWayAndNoCycle(t *testing.T) {
 func TestAFunctionWithATTLMayTimeOthersOut(t *testing.T) {
 	relays, timesOut := sf.Func("f", Relays{}, paymentTopic), sf.TimesOut[Relays]{}
 	text := moduleOf(t, relays, receiver, sf.Func("stock", WithTTL{}, sf.Web[Payment]{}, timesOut), byArrival)
-	if !strings.Contains(text, `timesOut: ["t/f"]`) {
+	if !strings.Contains(text, `timesOut: ["t/f",`) {
 		t.Errorf("the module is\n%s", text)
 	}
 	says(t, sf.New("t", relays, sf.Func("receiver", Takes[Payment]{}, timesOut)).Check(), "it has sf.TimesOut, but no timer or TTL")
