@@ -13,6 +13,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/cluster"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/timers"
 	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/router"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memstore"
@@ -182,9 +183,10 @@ func (d *driver) arrived(e protocol.Envelope, from module.TopicPartition, offset
 // that was written before it and has not reached its address. Once one of its messages was held, a
 // record may lose a stride at each stop, and stays behind what the same sender has sent before. A stated
 // timersWait also ends the wait for a function, which no metric need show.
-func (d *driver) checkHorizon(fn protocol.TypeName, p int32, proven int64) {
-	if proven == millisNow() { // it counts as the present
-		proven -= Margin.Milliseconds()
+func (d *driver) checkHorizon(fn protocol.TypeName, p int32, h timers.Horizon) {
+	proven := h.Millis
+	if proven == millisNow() || h == timers.Open(proven) { // a recent proof counts as the present
+		proven = min(proven, millisNow()-Margin.Milliseconds())
 	}
 	for _, j := range slices.Backward(d.records) {
 		if !j.written.After(d.leftOutAt) {

@@ -355,7 +355,7 @@ func (w *worker) observe() {
 			w.note("horizon", fn.Name, lane, h.Millis, h.Seq, p.Settled, p.Released, p.Returned)
 			w.noteStride(lane)
 			if w.gate.ForTasks() != nil && w.gone == "" && w.metrics["statefun_timers_ignored_partitions"] == 0 {
-				w.checkHorizon(fn, t.Partition, h.Millis)
+				w.checkHorizon(fn, t.Partition, h)
 			}
 		}
 	}

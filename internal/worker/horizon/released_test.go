@@ -3,6 +3,7 @@ package horizon
 import (
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -30,10 +31,19 @@ func TestOwnersWriteTheTextsOfReleasedVersions(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) { texts += "# " + c.name + "\n" + textsOfAnOwner(t, c.Application) })
 	}
-	if released, err := os.ReadFile("testdata/released.txt"); texts != string(released) {
+	released, err := os.ReadFile("testdata/released.txt")
+	texts = namedEntry.ReplaceAllStringFunc(texts, func(entry string) string { // A worker asks only for the names that it knows.
+		if name, _, _ := strings.Cut(entry, ":"); !strings.Contains(string(released), name+":") {
+			return ""
+		}
+		return entry
+	})
+	if texts != string(released) {
 		t.Errorf("released workers expect other texts (%v) than these:\n%s", err, texts)
 	}
 }
+
+var namedEntry = regexp.MustCompile(`,\w+:\w+`)
 
 // textsOfAnOwner has a line for each commit. Two tables and two functions in between are not in the
 // order of the alphabet, because their order is part of a name.

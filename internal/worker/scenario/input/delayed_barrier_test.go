@@ -429,3 +429,21 @@ func TestAHeldMessageWaitsForTheTimerThatAnEarlierTimerSets(t *testing.T) {
 		})
 	}
 }
+
+func TestAHeldMessageWaitsForTheTimerThatAnEarlierHeldMessageSets(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		d := newDesk(t, "", chained, 1)
+		deadline := time.Now().Add(9 * time.Second).UnixMilli()
+		d.put("in", d.a, "after 3 opened")
+		time.Sleep(time.Second)
+		d.poison()
+		time.Sleep(5 * time.Second)
+		d.put("in", d.a, "at", fmt.Sprint(deadline), "deadline")
+		time.Sleep(6 * time.Second)
+		d.put("in", d.a, "paid")
+		time.Sleep(3 * time.Second)
+		d.mend()
+		d.gets(d.a, "after", "opened", "at", "deadline", "paid")
+		d.leavesNoRows()
+	})
+}
