@@ -10,8 +10,8 @@ import (
 
 // No horizon waits for what an address has yet to send to itself, so the floor of its lane says nothing
 // of such a message. By arrival, one that stems from a late message therefore keeps its time, and the
-// later timers that are parked at the address wait for it too. Otherwise a failure would make it late,
-// with all that it leads to.
+// later timers that are parked at the address wait for it too, as do those of the functions behind it.
+// Otherwise a failure would make it late, with all that it leads to.
 
 // mostOwnHops is how many such messages in a row do so. An address may send itself messages until a
 // timer or an expiry tells it to stop.
@@ -35,6 +35,9 @@ func (o *Ordering) countOwnHops(c *Call, e *Effects, now time.Time) {
 		m.OwnHops = hops
 		if hops <= mostOwnHops {
 			o.timers.AwaitOwn(c.Target, m.Time, q.unfinished()+sent)
+			for _, a := range o.queues.awaited {
+				a.sentOwn = a.sentOwn || a.left[q] > 0
+			}
 		}
 	}
 }

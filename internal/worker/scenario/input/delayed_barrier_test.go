@@ -447,3 +447,18 @@ func TestAHeldMessageWaitsForTheTimerThatAnEarlierHeldMessageSets(t *testing.T) 
 		d.leavesNoRows()
 	})
 }
+
+func TestAfterAnOutageATimerWaitsForWhatASenderSendsToItself(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		d := newDesk(t, "", chained, 1)
+		d.put("in", d.a, "after 5 due")
+		d.gets(d.a, "after")
+		d.Kill()
+		d.put("other", d.a, "stuck to g", d.a, "to g", d.a, "takes 1")
+		time.Sleep(time.Minute)
+		d.Start()
+		time.Sleep(5 * time.Second)
+		d.mend()
+		d.gets(d.a, "after", "reply", "due")
+	})
+}
