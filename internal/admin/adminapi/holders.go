@@ -107,7 +107,8 @@ func (f *findings) causeAndRemedy(h *control.Holder) (why, advice, command strin
 	case h.Status == control.StatusFailing:
 		return "it fails", fix, "To skip the message now: statefun-kafka skip " + word
 	case h.Status == control.StatusCalling:
-		return "its calls are slow, or hang", "Wait, fix the function, or let onFailure give up the calls that time out", "To skip the message now: statefun-kafka skip --abandon " + word
+		return "its calls are slow, or hang", "Wait, fix the function, or let onFailure give up the calls that time out",
+			"To skip the message now: statefun-kafka skip --abandon " + word
 	}
 	return "its messages wait for their call", "Wait, or fix what slows the function", look
 }
