@@ -71,7 +71,7 @@ func (ctx *Context) WithTimeout(d time.Duration) (limited *Context, stop func())
 	return &Context{scope}, stop
 }
 
-// WithDeadline is [Context.WithTimeout] for a date.
+// WithDeadline is [Context.WithTimeout] for a date. With one before [Context.Now], it is over at once.
 func (ctx *Context) WithDeadline(date time.Time) (limited *Context, stop func()) {
 	scope, stop := ctx.scope.WithTimeout(runs.Term{Date: date, IsDate: true})
 	return &Context{scope}, stop

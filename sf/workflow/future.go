@@ -38,7 +38,8 @@ func wait(ctx *Context, f *Future[Done]) error {
 func valueOf[T any](value *T) reflect.Value { return reflect.ValueOf(value).Elem() }
 
 // Select waits until one of the futures is ready, and returns the index of the one that was ready first.
-// Its Get then has the result or the failure. The others go on. The error says that ctx is over.
+// Its Get then has the result or the failure. The others go on. The error says that ctx was over before
+// any future was ready, or that one could not begin.
 //
 // A future stays ready, so a loop must take it out of the next Select, or replace it.
 func Select(ctx *Context, futures ...AnyFuture) (first int, err error) {

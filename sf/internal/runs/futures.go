@@ -11,7 +11,7 @@ import (
 
 // Get waits for the result of a step, and sets into to it.
 func (s *Scope) Get(o *Op, into reflect.Value) error {
-	if _, err := s.Select(o); err != nil {
+	if _, err := s.await(o); err != nil {
 		return err
 	}
 	switch {
@@ -36,8 +36,22 @@ func (o *Op) failure() *Error {
 	return ReadFailure(o.Result.payload()).causedBy(o.entry)
 }
 
-// Select waits until one of the steps has its result, and returns the index of the one that had it first.
+// Select returns the index of the step that had its result first. Code may act on that index alone, so
+// no step wins that has not begun, or whose result has come after the Scope was over.
 func (s *Scope) Select(ops ...*Op) (first int, err error) {
+	switch first, err = s.await(ops...); {
+	case err != nil:
+		return -1, err
+	case ops[first].err != nil:
+		return -1, ops[first].err
+	case s.wasOverBefore(ops[first].entry):
+		return -1, s.over()
+	}
+	return first, nil
+}
+
+// await waits until one of the steps has its result or is refused, and returns the index of the first.
+func (s *Scope) await(ops ...*Op) (first int, err error) {
 	r := s.run
 	if err := r.enter(); err != nil {
 		return -1, err

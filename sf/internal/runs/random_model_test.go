@@ -272,13 +272,30 @@ func (c modelContext) undo(_ bool, compensate func(machine) error) {
 func (c modelContext) all(handles ...handle) ([]string, error) { return getEach(c, handles) }
 
 func (c modelContext) get(h handle) (string, error) {
-	if _, err := c.first(h); err != nil {
+	if _, err := c.await(h); err != nil {
 		return "", err
 	}
 	return h.(*task).value, h.(*task).err
 }
 
-func (c modelContext) first(handles ...handle) (winner int, err error) {
+func (c modelContext) first(handles ...handle) (int, error) {
+	winner, err := c.await(handles...)
+	if err != nil {
+		return -1, err
+	}
+	t := handles[winner].(*task)
+	if t.isRefused {
+		return -1, t.err
+	}
+	for _, earlier := range c.run.results[:t.ended-1] {
+		if slices.Contains(c.timeouts, earlier) || earlier.is("cancel") && !c.isShielded && !c.undoes {
+			return -1, c.err()
+		}
+	}
+	return winner, nil
+}
+
+func (c modelContext) await(handles ...handle) (winner int, err error) {
 	var tasks []*task
 	for i, h := range handles {
 		if tasks = append(tasks, h.(*task)); tasks[i].isRefused {

@@ -52,6 +52,7 @@ type run struct {
 	// hasInterruption says that a Scope may have come to be over since endAttempts has looked.
 	hasInterruption bool
 	cancels         int
+	cancelledAt     int                       // the turn of the first Cancel
 	unstored        *Error                    // ends all Scopes: see Scope.Err
 	failedChildren  map[statefun.Address]bool // a further start runs such a child again
 	undoing
@@ -291,6 +292,7 @@ func (r *run) pass(e *entry) {
 	switch {
 	case e.is(kindCancel) && e.Index == len(r.ops):
 		r.ops, r.cancels, r.hasInterruption = append(r.ops, nil), r.cancels+1, true
+		r.cancelledAt = cmp.Or(r.cancelledAt, e.Done)
 	case e.Index >= len(r.ops):
 		r.misfit("the code leaves out %q", r.expected().Name)
 	default:

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -101,6 +102,14 @@ func (s *Scope) over() error {
 		}
 	}
 	return nil
+}
+
+// wasOverBefore reports whether the Scope was over when a step got its result.
+func (s *Scope) wasOverBefore(e *entry) bool {
+	if r := s.run; !s.undoes && (r.unstored != nil || r.cancels > 0 && !s.isShielded && r.cancelledAt < e.Done) {
+		return true
+	}
+	return slices.ContainsFunc(s.timeouts, func(t *Op) bool { return t.err != nil || s.run.hasPassed(t.entry) && t.Done < e.Done })
 }
 
 // WithoutCancel returns a Scope that no Cancel and no outer timeout ends.

@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"cmp"
 	"reflect"
 	"slices"
 	"strconv"
@@ -67,11 +68,21 @@ func (s *Scope) timer(kind string, term Term) *Op {
 		text, due = term.Date.UTC().Format(time.RFC3339Nano), dueOf(term.Date)
 	}
 	o.send = func(ctx *statefun.Context) { r.schedule(ctx, o) }
-	isNew := r.expected() == nil
-	if r.begin(o, kind, inputOf([]byte(text), reflect.ValueOf(text))).err == nil && (isNew || o.isDate && r.isLive) {
+	isNew, in := r.expected() == nil, inputOf([]byte(text), reflect.ValueOf(text))
+	if kind == kindTimeout && (due < r.now || term.Delay < 0) && !r.beginsNext(kind, in) {
+		return r.refuse(o, cmp.Or[error](s.over(), ErrTimeout))
+	}
+	if r.begin(o, kind, in).err == nil && (isNew || o.isDate && r.isLive) {
 		o.Due = due // A retry has cleared that of an old entry.
 	}
 	return o
+}
+
+// beginsNext reports whether the journal has a step at this place. A limit in the past gets no entry,
+// but has one in a journal of 0.9.0, whose run went on until the timer fired.
+func (r *run) beginsNext(text string, in input) bool {
+	e := r.expected()
+	return e != nil && e.Turn == r.turn && e.Name == numbered(text, r.names[text]+1) && in.matches(e.Input)
 }
 
 func dueOf(date time.Time) int64 {
