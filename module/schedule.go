@@ -45,7 +45,7 @@ func (r *reader) schedule(o *object) {
 	s.Cron = o.cron("cron")
 	s.Function = TypeName(read(o, "function", Pattern{}, parseOneFunction))
 	s.To = o.addressID("to", s.ID.Name)
-	s.Missed = o.oneOf("missed", MissedLast, []string{MissedLast, MissedAll, MissedNone})
+	s.Missed = o.oneOf("missed", MissedAll, []string{MissedLast, MissedAll, MissedNone})
 	s.Paused = o.flag("paused", false)
 	o.misplaced("schedule", `write cron: "30 2 * * *"`)
 	o.misplaced("timeZone", "write zone: Europe/Berlin")

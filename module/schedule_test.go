@@ -13,7 +13,7 @@ func TestAScheduleIsEnoughOfAnIngressAndHasDefaults(t *testing.T) {
 	m := mustLoad(t, text+docOf(kindEndpointV2, "spec", `functions: shop/*, urlPathTemplate: "http://f/"`))
 	want := Schedule{
 		ID: TypeName{Namespace: "shop", Name: "nightly"}, Cron: "0 3 * * 7", Zone: "UTC", Function: TypeName{Namespace: "shop", Name: "report"},
-		To: "nightly", Missed: MissedLast, Position: m.Schedules[0].Position,
+		To: "nightly", Missed: MissedAll, Position: m.Schedules[0].Position,
 	}
 	if m.Schedules[0] != want || len(m.Warnings) > 0 {
 		t.Errorf("got %+v, warnings %v", m.Schedules[0], m.Warnings)

@@ -79,7 +79,7 @@ type Cron struct {
 	Times string
 	// Zone is a time zone, such as Europe/Berlin. The default is UTC.
 	Zone string
-	// Missed says which of the ticks that an outage has held up are sent. The default is MissedLast.
+	// Missed says which of the ticks that an outage has held up are sent. The default is MissedAll.
 	Missed Missed
 }
 

@@ -105,7 +105,7 @@ func (a *App) Listing() []byte {
 	}
 	for _, f := range a.Functions {
 		if s := f.Schedule; s != nil {
-			parts["schedule "+string(f.Name)] = keys{"cron": s.Cron, "zone": cmp.Or(s.Zone, "UTC"), "missed": cmp.Or(s.Missed, "last")}
+			parts["schedule "+string(f.Name)] = keys{"cron": s.Cron, "zone": cmp.Or(s.Zone, "UTC"), "missed": cmp.Or(s.Missed, "all")}
 		}
 		if len(f.TimesOut) > 0 {
 			parts["timers of "+string(f.Name)] = keys{"timesOut": a.TimedOut(f.Name)}

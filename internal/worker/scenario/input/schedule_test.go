@@ -294,7 +294,7 @@ func TestAScheduleThatIsAheadOfTheClockRepeatsNoTime(t *testing.T) {
 
 func TestSchedulesCatchUpOverSeveralRounds(t *testing.T) {
 	onVirtualClock(t, "2,500 minutes", func(t *testing.T) {
-		s := newScheduled(t, `all, cron: "* * * * *", missed: all`, `last, cron: "* * * * *"`)
+		s := newScheduled(t, `all, cron: "* * * * *"`, `last, cron: "* * * * *", missed: last`)
 		s.begin()
 		s.move(-2500*time.Minute, "test/all", "test/last")
 		var want []string
