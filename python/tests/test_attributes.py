@@ -1,4 +1,4 @@
-"""What a function sets outside the fields of its state is named, and fails no call."""
+"""What a function sets outside the fields of its state fails the call, and is named."""
 
 import threading
 from collections.abc import Callable
@@ -97,7 +97,6 @@ def set_beside_a_large_field(state: Any) -> None:
         (Cart, lambda state: setattr(state, "totl", 1), "Cart.totl"),
         (Cart, lambda state: setattr(state, "lsat", None), "Cart.lsat"),
         (Cart, lambda state: setattr(state, "itself", state), "Cart.itself"),
-        (Cart, lambda state: state.doubled, "Cart.doubled"),
         (Cart, lambda state: setattr(state.last, "cnts", 1), "Line.cnts"),
         (Cart, set_beside_a_large_field, "Cart.totl"),
         (Lines, lambda state: setattr(state, "totl", 1), "Lines.totl"),
@@ -109,16 +108,33 @@ def set_beside_a_large_field(state: Any) -> None:
         (Indexed, lambda state: state.index.append(7), "Indexed.index"),
     ],
 )
-def test_a_lost_attribute_gets_one_warning(cls: Any, change: Callable[[Any], object], name: str, caplog: pytest.LogCaptureFixture) -> None:
-    play(cls, change)
-    (warning,) = caplog.messages
-    assert warning.startswith(f"{name} is set, but is no field, so it is not saved")
+def test_a_lost_attribute_fails_the_call(cls: Any, change: Callable[[Any], object], name: str) -> None:
+    with pytest.raises(ValueError, match=f"{name} is set, but is no field"):
+        play(cls, change)
+
+
+@pytest.mark.parametrize("change", [lambda state: setattr(state, "totl", 1), lambda state: state.lines.append(misspelt())])
+def test_no_later_attempt_loses_the_attribute(change: Callable[[Any], object]) -> None:
+    app = sf.App("t")
+
+    @app.function
+    def f(ctx: sf.Context[Nested], message: str) -> None:
+        ctx.state.carts["a"] = Cart(note="x" * 1000)
+        change(ctx.state)
+
+    for _ in range(150):
+        with pytest.raises(ValueError, match="is no field"):
+            TestKit(app).send(f, "a", "go")
+
+
+def test_a_cached_property_is_no_lost_attribute() -> None:
+    play(Cart, lambda state: state.doubled)
+    play(Nested, lambda state: state.carts.setdefault("a", Cart()).doubled)
 
 
 @pytest.mark.parametrize("change", [lambda state: None, lambda state: setattr(state, "index", [state.calls])], ids=["stale", "kept up"])
-def test_what_the_class_makes_itself_gets_no_warning(change: Callable[[Any], object], caplog: pytest.LogCaptureFixture) -> None:
+def test_what_the_class_makes_itself_is_not_lost(change: Callable[[Any], object]) -> None:
     play(Indexed, change)
-    assert not caplog.messages
 
 
 def test_a_class_that_makes_attributes_is_seldom_made_for_their_sake() -> None:
@@ -136,27 +152,29 @@ def test_a_class_that_makes_attributes_is_seldom_made_for_their_sake() -> None:
     assert made.count(140) == 2  # to check the call that has stored it, and for the next call
 
 
-def test_what_an_inner_class_makes_itself_gets_no_warning(caplog: pytest.LogCaptureFixture) -> None:
+def test_what_an_inner_class_makes_itself_is_not_lost() -> None:
     play(Nested, lambda state: state.indexed.append(Indexed(state.calls)))
-    assert not caplog.messages
 
 
-def test_large_values_are_seldom_walked(caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_large_values_are_seldom_walked(monkeypatch: pytest.MonkeyPatch) -> None:
     def change(state: Nested) -> None:
         state.carts["a"] = Cart(note="x" * 100_000, last=Line() if state.calls == 1 else misspelt())
 
     monkeypatch.setattr("statefun_kafka._app.attributes._DEEP_SAMPLE", 20)
     play(Nested, change, calls=5)
-    assert not caplog.messages
-    play(Nested, change, calls=20)
-    assert "Line.cnts is set" in caplog.text
+    with pytest.raises(ValueError, match=r"Line\.cnts is set"):
+        play(Nested, change, calls=20)
 
 
 @dataclass
 class Shared:
+    items = []  # noqa: RUF012
+
+
+@dataclass
+class Constants:
     calls: int = 0
     lines: list[Line] = field(default_factory=list)
-    items = []  # noqa: RUF012
     PRICES = {"tea": 3}  # noqa: RUF012
     cache: ClassVar[dict[str, int]] = {}
 
@@ -164,17 +182,26 @@ class Shared:
         self.lines.append(misspelt())
 
 
-def test_an_empty_collection_without_an_annotation_gets_a_warning(caplog: pytest.LogCaptureFixture) -> None:
-    play(Shared, lambda state: None)
-    (warning,) = caplog.messages
-    assert warning.startswith("Shared.items has no annotation, so it is no field: all ids share it")
+def test_an_empty_collection_without_an_annotation_is_refused() -> None:
+    play(Constants, lambda state: None)
+    with pytest.raises(TypeError, match=r"Shared\.items has no annotation, so all ids would share it"):
+        play(Shared, lambda state: None)
 
 
-def test_the_value_of_a_window_gets_the_same_warnings(caplog: pytest.LogCaptureFixture) -> None:
-    app = sf.App("t")
+@dataclass
+class SharedSum(Shared):
+    def add(self, message: str) -> None: ...
 
-    @app.window(size=timedelta(hours=1))
-    def lines(ctx: sf.Context, window: sf.Window[Shared]) -> None: ...
 
-    TestKit(app).send(lines, "a", "go")
-    assert [each.split()[0] for each in caplog.messages] == ["Shared.items", "Line.cnts"]
+@pytest.mark.parametrize(("cls", "name"), [(Constants, "Line.cnts"), (SharedSum, "SharedSum.items")])
+def test_the_value_of_a_window_has_the_same_rules(cls: Any, name: str) -> None:
+    def play_window() -> None:
+        app = sf.App("t")
+
+        @app.window(size=timedelta(hours=1))
+        def lines(ctx: sf.Context, window: sf.Window[cls]) -> None: ...
+
+        TestKit(app).send(lines, "a", "go")
+
+    with pytest.raises((TypeError, ValueError), match=name):
+        play_window()

@@ -1,9 +1,10 @@
-"""Notices what a function sets on a stored object outside its fields, which is not saved."""
+"""Refuses what a function sets on a stored object outside its fields, which would not be saved."""
 
 from __future__ import annotations
 
-from collections import Counter, deque
+from collections import ChainMap, Counter, deque
 from collections.abc import Callable, Iterator, Sequence
+from functools import cache, cached_property
 from inspect import getattr_static
 from types import MemberDescriptorType
 from typing import Any, get_origin
@@ -11,12 +12,11 @@ from typing import Any, get_origin
 from .._codec.classes import declared, fields_of, hints_of
 from .._codec.round_trips import difference
 from .._codec.write import parts
-from .log import log
 from .maps.entries import NotSent
 from .unread import peek
 
 # A class may make attributes itself, such as an index in __post_init__, and to compare one takes
-# longer than most calls. So after this many comparisons, only one call in this many makes another.
+# longer than most calls. So after this many good comparisons, only one call in this many makes another.
 _SAMPLE = 100
 
 # A walk through a value takes far longer than its encoding. So the first saves of a field get one,
@@ -25,13 +25,11 @@ _FIRST_BYTES, _DEEP_SAMPLE = 64 << 10, 1000
 
 
 class Attributes:
-    """The attributes of the objects of one class. A program may keep scratch values among
-    them, so a lost one gets one warning, and fails no call."""
+    """The attributes of the objects of one class."""
 
     def __init__(self, cls: Any) -> None:
         self.cls = cls
-        self.settled = {each.name for each in fields_of(cls) or ()} | {"__orig_class__"}
-        """The names that need no look: the fields, and those that have had their warning."""
+        self.settled = _harmless_names(cls)
         self.usual = sum(each.init and not _is_slot(cls, each.name) for each in fields_of(cls) or ())
         """An object with so many attributes has only fields. Counting is the cheapest test."""
         self._looks: Counter[str] = Counter()
@@ -40,7 +38,7 @@ class Attributes:
         """Whether an object has attributes that may be lost."""
         return not self.settled.issuperset(peek(value, "__dict__"))
 
-    def warn_of_lost(self, value: Any, make: Callable[[Any], Any], forms: Sequence[Any]) -> None:
+    def refuse_lost(self, value: Any, make: Callable[[Any], Any], forms: Sequence[Any]) -> None:
         """The forms are what is stored before and after the call, of which make makes objects.
 
         An attribute that the earlier object has too was not changed, and one that the later object
@@ -52,15 +50,14 @@ class Attributes:
             looks = self._looks[name] = self._looks[name] + 1
             if (looks > _SAMPLE and looks % _SAMPLE) or any(_comes_with(make, each, name, attribute) for each in forms):
                 continue
-            self.settled.add(name)
-            _warn(self.cls, name)
+            self._looks[name] = 0  # The next attempt must fail too.
+            raise _lost(self.cls, name)
 
 
 class InnerAttributes:
     """The same for the objects within a stored value, such as those of a list."""
 
     def __init__(self) -> None:
-        self._named: set[tuple[type, str]] = set()
         self._bytes = self._saves = 0
 
     @staticmethod
@@ -69,39 +66,34 @@ class InnerAttributes:
         is_class = isinstance(annotation, type)
         return any(cls.__dictoffset__ for each in (hints_of(annotation).values() if is_class else [annotation]) for cls in _classes(each))
 
-    def warn_of_lost(self, value: Any, make: Callable[[Any], Any], stored: Any, data: bytes) -> None:
+    def refuse_lost(self, value: Any, make: Callable[[Any], Any], stored: Any, data: bytes) -> None:
         """An attribute that the stored objects have too, before or after the call, is made by its class."""
         self._saves += 1
         if self._bytes > _FIRST_BYTES and self._saves % _DEEP_SAMPLE:
             return
         self._bytes += len(data)
         try:
-            lost = set(_inner_attributes(value)) - self._named
+            lost = set(_inner_attributes(value))
             for form in data, stored:
                 if lost and form is not None:
                     lost.difference_update(_inner_attributes(make(form)))
         except Exception:  # Whether the value can be stored is for its own check to say.
             return
-        self._named |= lost
-        for cls, name in sorted(lost, key=str):
-            _warn(cls, name)
+        if lost:
+            self._bytes = 0  # The next attempt must fail too.
+            raise _lost(*min(lost, key=str))
 
 
-def warn_of_shared(annotation: Any) -> None:
+def refuse_shared(annotation: Any) -> None:
     """Without an annotation, items = [] is no field, and items.append sets no attribute that a call
     could notice. A collection with content may be a constant, but an empty one is there to be filled."""
     for cls in _classes(annotation):
         if (annotated := getattr(cls, "__dataclass_fields__", None)) is None:  # It has each ClassVar too.
             continue
-        for name, value in vars(cls).items():
+        for name, value in ChainMap(*(dict(vars(base)) for base in cls.__mro__)).items():
             if isinstance(value, list | dict | set | deque) and not value and not name.startswith("__") and name not in annotated:
-                log.warning(
-                    "%s.%s has no annotation, so it is no field: all ids share it, and it is not saved. "
-                    "Write %s: TYPE = field(default_factory=…), or annotate it with ClassVar",
-                    cls.__name__,
-                    name,
-                    name,
-                )
+                advice = f"write {name}: TYPE = field(default_factory=…), or annotate it with ClassVar"
+                raise TypeError(f"{cls.__name__}.{name} has no annotation, so all ids would share it, and it would not be saved: {advice}")
 
 
 def _classes(annotation: Any) -> Iterator[Any]:
@@ -113,19 +105,26 @@ def _classes(annotation: Any) -> Iterator[Any]:
 def _inner_attributes(value: Any) -> Iterator[tuple[type, str]]:
     """The attributes that are no fields, of the objects within a value."""
     for _, part in parts(value):
-        if (fields := fields_of(part.__class__)) is not None:
-            names = getattr(part, "__dict__", {}).keys() - {"__orig_class__", *(each.name for each in fields)}
+        if fields_of(part.__class__) is not None:
+            names = getattr(part, "__dict__", {}).keys() - _harmless_names(part.__class__)
             yield from ((type(part), name) for name in names)
         yield from _inner_attributes(part)
+
+
+@cache
+def _harmless_names(cls: type) -> frozenset[str]:
+    """The fields, and what the next call computes again."""
+    cached = (name for base in cls.__mro__ for name, value in vars(base).items() if isinstance(value, cached_property))
+    return frozenset({"__orig_class__", *cached, *(each.name for each in fields_of(cls) or ())})
 
 
 def _is_slot(cls: Any, name: str) -> bool:
     return isinstance(getattr_static(cls, name, None), MemberDescriptorType)
 
 
-def _warn(cls: type, name: str) -> None:
-    advice = f"declare it in the class, as in {name}: TYPE = DEFAULT"
-    log.warning("%s.%s is set, but is no field, so it is not saved: %s", cls.__name__, name, advice)
+def _lost(cls: type, name: str) -> ValueError:
+    advice = f"declare it as {name}: TYPE = DEFAULT, or if it may be lost, with field(init=False, compare=False)"
+    return ValueError(f"{cls.__name__}.{name} is set, but is no field, so it cannot be saved: {advice}")
 
 
 def _comes_with(make: Callable[[Any], Any], form: Any, name: str, attribute: Any) -> bool:
