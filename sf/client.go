@@ -112,7 +112,7 @@ func (c Client[M, R]) exchange(id, purpose string) webclient.Exchange {
 // message checks both types before the message can have an effect.
 func (c Client[M, R]) message(ctx context.Context, id string, message M, options CallOptions) (webclient.Exchange, error) {
 	if handler, is := ctx.Value(handlerKey{}).(*Context); is && options.Key == "" {
-		handler.warnOfMistake("uses an sf.Client without a Key, so a repeated call sends the message twice: " +
+		return webclient.Exchange{}, handler.failAtMistake("uses an sf.Client without a Key, so a repeated call would send the message twice: " +
 			"use sf.To or sf.Ask, or make a Key of ctx.MessageID()")
 	}
 	e, namespace := c.exchange(id, "function"), c.namespace()

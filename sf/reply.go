@@ -8,15 +8,14 @@ import (
 	"sync/atomic"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
-	"github.com/statefun-kafka/statefun-kafka/sf/internal/plan"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
 // A Reply is a caller that waits for an R. As a state or a part of one, it lets a later message
 // answer. The zero Reply, which comes with a record, answers nobody.
 //
-// A caller is answered once, through whichever copy of its Reply. A handler gets a warning, and fails
-// a test, if it drops or overwrites a Reply that waits, or stores one in two places.
+// A caller is answered once, through whichever copy of its Reply. A call fails if its handler
+// drops or overwrites a Reply that waits, or stores one in two places.
 //
 // Web clients get a reply with status 200, or with the status that a method HTTPStatus() int of R
 // returns. An [Answer] also chooses their headers and body.
@@ -104,12 +103,12 @@ func (t *turn) owe(state reflect.Value) {
 }
 
 // checkReplies must follow the saving of the states. Each caller is now answered, or stored once.
-func (ctx *Context) checkReplies() {
+func (ctx *Context) checkReplies() error {
 	t := ctx.turn
 	t.mu.Lock() // A goroutine may have outlived its handler.
 	defer t.mu.Unlock()
 	if len(t.owed) == 0 {
-		return
+		return nil
 	}
 	places := map[*ticket]int{}
 	count := func(part reflect.Value) { places[waitingTicketOf(part)]++ }
@@ -128,13 +127,14 @@ func (ctx *Context) checkReplies() {
 		switch {
 		case owed.isAnswered.Load() || places[owed] == 1:
 		case places[owed] > 1:
-			ctx.warnOfMistake("has stored one sf.Reply in two places, so its caller could be answered twice: keep it in one")
+			return ctx.failAtMistake("has stored one sf.Reply in two places, so its caller could be answered twice: keep it in one")
 		case owed.turn == t:
-			ctx.warnOfMistake(plan.ErrLostReply.Error())
+			return ctx.failAtMistake("has neither sent nor stored its sf.Reply: call Send, or keep the Reply in a state")
 		default:
-			ctx.warnOfMistake("has overwritten or deleted a stored sf.Reply, so its caller waits in vain: call Send first, or keep the replies in a slice")
+			return ctx.failAtMistake("has overwritten or deleted a stored sf.Reply, so its caller would wait in vain: call Send first, or keep the replies in a slice")
 		}
 	}
+	return nil
 }
 
 type withStatus interface{ HTTPStatus() int }

@@ -28,9 +28,9 @@ func settable(field reflect.Value) reflect.Value {
 }
 
 // withOwnSettings gives some messages their own copies, which can be compared without a race. Those
-// are all messages in a test, and otherwise the first, second, fourth and so on.
+// are all messages in a test or once a change was found, and otherwise the first, second, fourth and so on.
 func (f *function) withOwnSettings(ctx *Context, handle func(*Context) error) error {
-	if n := f.messages.Add(1); n&(n-1) != 0 && f.builder.AfterHandler == nil {
+	if n := f.messages.Add(1); n&(n-1) != 0 && !ctx.isInTest() && !f.changesSettings.Load() {
 		return handle(ctx)
 	}
 	now, _ := ctx.turn.state()
@@ -42,7 +42,8 @@ func (f *function) withOwnSettings(ctx *Context, handle func(*Context) error) er
 	err := handle(ctx)
 	for i, s := range f.shared {
 		if !isSameInDepth(copies[i], s.original) {
-			ctx.warnOfMistake("has changed a map or a slice in the setting " + f.nameOf(f.Type.Field(s.index).Name) + ", which all calls share " +
+			f.changesSettings.Store(true)
+			return ctx.failAtMistake("has changed a map or a slice in the setting " + f.nameOf(f.Type.Field(s.index).Name) + ", which all calls share " +
 				"and nothing stores: keep it in a state, or for a cache, in an sf.Dependency with a lock")
 		}
 		if field := settable(now.Field(s.index)); isSame(field, copies[i]) { // Otherwise checkUnsaved fails the call.

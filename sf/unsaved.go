@@ -2,6 +2,7 @@ package sf
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"reflect"
@@ -12,8 +13,13 @@ import (
 
 // This file finds the changes of a handler that would be lost in silence.
 
-// warnOfMistake logs each text once for each handler, so the text must have no data of the message.
-// The test kit fails the test at this warning.
+// failAtMistake fails the call for a mistake that loses a value, so the message waits for corrected code.
+func (ctx *Context) failAtMistake(text string) error {
+	return ctx.fail(errors.New(cmp.Or(ctx.HandlerName(), ctx.turn.function.Type.Name()) + " " + text))
+}
+
+// warnOfMistake is for what may be meant, or is found only by chance. It logs each text once for each
+// handler, so the text must have no data of the message. The test kit fails the test at this warning.
 func (ctx *Context) warnOfMistake(text string, details ...any) {
 	f := ctx.turn.function
 	mistake := plan.Mistake{Text: cmp.Or(ctx.HandlerName(), f.Type.Name()) + " " + text}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/webnames"
@@ -56,7 +57,7 @@ func (ctx *Context) webHeader(name string) (value []byte, found bool) {
 		implied = "statefun.http/query"
 	}
 	if !found && name != implied && !webnames.HeaderPasses(web.Headers, name) {
-		ctx.warnOfMistake("reads a header that no web client can send: list it in the Headers of sf.Web", "header", name)
+		_ = ctx.failAtMistake("reads the header " + strconv.Quote(name) + ", which no web client can send: list it in the Headers of sf.Web")
 	}
 	return value, found
 }

@@ -40,7 +40,7 @@ func clerkThat(do func(*sf.Context, *Clerk)) *sf.App {
 
 var tenant = sf.Header{Key: "X-Tenant", Value: []byte("a")}
 
-func TestMistakesOfAHandlerThatFailNoCallFailTheTest(t *testing.T) {
+func TestMistakesOfAHandlerFailTheTest(t *testing.T) {
 	key := sf.RequestOptions{Key: "k"}
 	for i, c := range []struct {
 		says string
