@@ -68,8 +68,9 @@ func Unmarshal(src []byte, into any) *Fault { return Reader{}.Unmarshal(src, int
 type Reader struct {
 	// MarksNoZone gives a time without a zone the location NoZone.
 	MarksNoZone bool
-	// NeedsFields refuses an object that lacks a field, or has null for a scalar or a struct. A field is
-	// optional if it is a pointer or an interface, or has the option omitempty or omitzero. It also
+	// NeedsFields refuses an object that lacks a field, or has null for a scalar, a struct, or a
+	// type with its own reader that does not write null back. A field is optional
+	// if it is a pointer or an interface, or has the option omitempty or omitzero. It also
 	// refuses such a null in a list or a map, and a list of another length than its array.
 	NeedsFields bool
 	// Logger, if there is one, is told of an object that fills no field, once for each struct.
@@ -187,7 +188,7 @@ var errNullItem = errors.New("it is null: if items may be null, make them pointe
 // readItem is read for an item of a list or a map. Only null begins with n. A struct without fields is
 // the item of a set, and has no value that null could hide.
 func (s *scanner) readItem(p *plan, v reflect.Value) *Fault {
-	if s.NeedsFields && s.peek() == 'n' && (p.isScalar() || len(p.fields) > 0) {
+	if s.NeedsFields && s.peek() == 'n' && (p.isScalar() || len(p.fields) > 0 || p.losesNull()) {
 		s.value()
 		return faultOf(errNullItem)
 	}

@@ -106,7 +106,7 @@ func (p *plan) findMissing(choices []choice, unknown []byte) *Fault {
 			err = fmt.Errorf("it is missing, and no field takes the key %.100q: compare the names, and "+advice, unknown)
 		case c.match == noMatch:
 			err = errors.New("it is missing: " + advice)
-		case string(c.value) == "null" && (f.plan.isScalar() || f.plan.form == structForm):
+		case string(c.value) == "null" && (f.plan.isScalar() || f.plan.form == structForm || f.plan.losesNull()):
 			err = errors.New("it is null: " + advice)
 		}
 		if err != nil {

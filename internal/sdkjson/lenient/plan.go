@@ -35,14 +35,28 @@ const (
 // A plan is what reading needs to know of a Go type.
 type plan struct {
 	form   form
-	item   *plan // of a pointer, a list or a map
-	key    *plan // of a map whose keys have an UnmarshalText method
+	item   *plan        // of a pointer, a list or a map
+	key    *plan        // of a map whose keys have an UnmarshalText method
+	own    reflect.Type // a type that reads itself, unless it is a slice or a map, which may be null
 	fields []field
 	byFold map[string][]int // into fields, by the result of fold
 	warned sync.Map         // has each logger that was told of an object that fills no field
 }
 
 func (p *plan) isScalar() bool { return p.form >= boolForm }
+
+// losesNull reports whether a type that reads itself takes null for another value, as decimal types take it for 0.
+func (p *plan) losesNull() bool {
+	if p.own == nil {
+		return false
+	}
+	value := reflect.New(p.own).Interface()
+	if json.Unmarshal([]byte("null"), value) != nil {
+		return true
+	}
+	text, _ := json.Marshal(value)
+	return string(text) != "null"
+}
 
 // A field is a field of a struct, or of a struct that is embedded in it.
 type field struct {
@@ -83,6 +97,10 @@ func (all planner) plan(t reflect.Type) *plan {
 	p := &plan{form: formOf(t)}
 	all[t] = p
 	switch p.form {
+	case ownForm, otherForm:
+		if kind := t.Kind(); kind != reflect.Slice && kind != reflect.Map {
+			p.own = t
+		}
 	case structForm:
 		all.planStruct(p, t)
 	case pointerForm, listForm, mapForm:
