@@ -98,7 +98,7 @@ func ExampleWeb() {
 
 // After an outage, a schedule sends only its last tick, which counts the missed ones.
 func ExampleCron() {
-	k := sftest.New(nil, sf.New("shop", sf.Func("nightly", Shows[sf.Tick]{}, sf.Cron{Times: "30 2 * * *"})))
+	k := sftest.New(nil, sf.New("shop", sf.Func("nightly", Shows[sf.Tick]{}, sf.Cron{Times: "30 2 * * *", Missed: sf.MissedLast})))
 	k.Advance(24 * time.Hour)
 	k.Outage(func() { k.Advance(72 * time.Hour) })
 	// Output:

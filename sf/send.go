@@ -70,11 +70,12 @@ func connectOneWay[S, M any](f *function, declared reflect.StructField, tags ...
 
 // connect also returns the receiver, if it is a function of this application.
 func connect[S, M any](f *function, declared reflect.StructField, tags ...string) (way[M], *function) {
-	w, name := way[M]{message: writeType[M](f.builder.Name)}, f.nameOf(declared.Name)
+	w, name := way[M]{message: ownType[M](f.builder.Name)}, f.nameOf(declared.Name)
 	receiver := f.builder.byType[reflect.TypeFor[S]()]
 	switch {
 	case reflect.TypeFor[S]() == reflect.TypeFor[Remote]():
 		tags, w.receiver = append(tags, "function"), statefun.TypeName(declared.Tag.Get("function"))
+		w.message = writeType[M](f.builder.Name)
 		f.checkMessage(reflect.TypeFor[M]())
 		if namespace, _, err := w.receiver.Split(); err != nil || namespace == f.builder.Name {
 			f.refuse("%s needs a tag with a function of another namespace, such as `function:\"bank/card\"`", name)
@@ -237,7 +238,7 @@ func (t *Timer[M]) bind(f *function, declared reflect.StructField) {
 	f.checkTags(declared, "timer")
 	f.checkSent(reflect.TypeFor[M]())
 	f.refuseReply(accept[M](f, name), name)
-	t.timer = newTimer(f, declared, way[M]{receiver: f.Name, message: writeType[M](f.builder.Name)})
+	t.timer = newTimer(f, declared, way[M]{receiver: f.Name, message: ownType[M](f.builder.Name)})
 }
 
 // After sets the timer, in place of a message that waits. With a delay of 0 or less, it is due at once.

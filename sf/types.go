@@ -143,6 +143,14 @@ func writeType[M any](namespace string) statefun.Type[M] {
 	return statefun.NewType[M](typeName(namespace, t), typedCodec[M]{messageCodec(t)})
 }
 
+// ownType is writeType for a message that the application reads itself.
+func ownType[M any](namespace string) statefun.Type[M] {
+	if t := reflect.TypeFor[M](); builtIn[t] == nil && isJSON(t) {
+		return statefun.NewType[M](typeName(namespace, t), typedCodec[M]{ownJSONCodec(t)})
+	}
+	return writeType[M](namespace)
+}
+
 // anyType is writeType for a type that is known only by reflection.
 func anyType(namespace string, t reflect.Type) statefun.Type[any] {
 	return statefun.NewType[any](typeName(namespace, t), anyCodec{messageCodec(t)})

@@ -94,31 +94,50 @@ func (h host) Message(t reflect.Type) *runs.Type {
 }
 
 // Value implements plan.Host.
-func (h host) Value(t reflect.Type, isStrict bool) *runs.Type {
-	value := &runs.Type{Go: t, IsJSON: true}
+func (h host) Value(t reflect.Type, use plan.ValueUse) *runs.Type {
+	value, isStrict := &runs.Type{Go: t, IsJSON: true}, use == plan.StepInput
 	switch {
 	case isProto(reflect.PointerTo(t)):
 		h.f.refuse("%s is a Protobuf message: write *%[1]s", t)
 	case isProto(t):
-		value.Encode = func(v reflect.Value) ([]byte, error) {
-			if v.IsNil() {
-				return nil, errNilPointer
-			}
-			return protojson.Marshal(v.Interface().(proto.Message))
-		}
-		value.Decode = func(src []byte, into reflect.Value) error {
-			into.Set(reflect.New(t.Elem()))
-			return protojson.UnmarshalOptions{DiscardUnknown: !isStrict}.Unmarshal(src, into.Interface().(proto.Message))
-		}
+		c := protoJSONCodec(t, isStrict)
+		value.Encode, value.Decode = c.encode, c.decode
 	default:
 		h.f.checkJSON(t, ofMessage)
-		c := jsonCodec(t)
+		c := ownJSONCodec(t)
+		if use == plan.RunResult {
+			c = jsonCodec(t)
+		}
 		value.Encode, value.Decode = c.encode, c.decode
 		if isStrict {
 			value.Decode = decodeStrictly
 		}
 	}
 	return value
+}
+
+// protoJSONCodec writes a nil message as null, unless null is a value of its type.
+func protoJSONCodec(t reflect.Type, isStrict bool) codec {
+	hasNull := reflect.Zero(t).Interface().(proto.Message).ProtoReflect().Descriptor().FullName() == "google.protobuf.Value"
+	return codec{
+		encode: func(v reflect.Value) ([]byte, error) {
+			switch {
+			case !v.IsNil():
+				return protojson.Marshal(v.Interface().(proto.Message))
+			case hasNull:
+				return nil, errNilPointer
+			}
+			return []byte("null"), nil
+		},
+		decode: func(src []byte, into reflect.Value) error {
+			if !hasNull && string(src) == "null" {
+				into.SetZero()
+				return nil
+			}
+			into.Set(reflect.New(t.Elem()))
+			return protojson.UnmarshalOptions{DiscardUnknown: !isStrict}.Unmarshal(src, into.Interface().(proto.Message))
+		},
+	}
 }
 
 func decodeStrictly(src []byte, into reflect.Value) error {

@@ -1,6 +1,7 @@
 package workflow_test
 
 import (
+	"encoding/base64"
 	"fmt"
 	"testing"
 	"time"
@@ -67,4 +68,18 @@ func TestNothingBeginsAfterALimitInThePast(t *testing.T) {
 			equal(t, len(sftest.Published[string](l.Kit, "log")), 0)
 		})
 	}
+}
+
+func TestARunThatHasGoneOnAfterALimitInThePastStillFits(t *testing.T) {
+	// Release 0.9.0 has written this journal.
+	const journal = `{"format":2,"run":"67100aee2bda68e6ddf6e85f","began":1799184478683,"asked":"610f4fd3642200a2","start":{"type":"story/Start","value":{"text":""}},` +
+		`"steps":[{"name":"timeout","input":"60eef96f95c89c8ac8762725","due":1},{"name":"sleep","input":"85510f1bf4502488baee3dfe","due":1799188078683,"n":1}]}`
+	export := fmt.Sprintf(`{"function":"story/flow","id":"a","state":"journal","type":"statefun.workflow/Journal","bytes":"%s"}`,
+		base64.StdEncoding.EncodeToString([]byte(journal)))
+	app := checkedApp[storyNote](func(ctx *workflow.Context) error {
+		past, stop := ctx.WithDeadline(time.Unix(0, 0))
+		defer stop()
+		return past.Sleep(time.Hour)
+	})
+	expectCheck(t, app, exportHead+export+"\n", `"runs":1,"misfits":0`)
 }

@@ -29,9 +29,9 @@ func (d *declaration) bindStep(field *stepField, declared reflect.StructField, i
 	d.CheckTags(declared, "step")
 	name, tag, app := d.nameOf(declared), d.Tag(declared, "step"), d.App()
 	s := d.readStepTag(name, tag)
-	s.In = d.Value(in, true)
+	s.In = d.Value(in, plan.StepInput)
 	if out != nil {
-		s.Out = d.Value(out, false)
+		s.Out = d.Value(out, plan.StepResult)
 		s.Out.Name = wire.BareType
 	}
 	i := slices.IndexFunc(app.Steps, func(other *plan.Step) bool { return other.Name == s.Name })

@@ -8,6 +8,7 @@ import (
 
 	wire "github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/sf"
+	"github.com/statefun-kafka/statefun-kafka/sf/internal/plan"
 	"github.com/statefun-kafka/statefun-kafka/sf/internal/runs"
 )
 
@@ -95,7 +96,7 @@ func (d *declaration) resultType(t reflect.Type) *runs.Type {
 	if t.Kind() != reflect.Map && (t.Kind() != reflect.Slice || t == reflect.TypeFor[[]byte]()) {
 		return d.Message(t)
 	}
-	result := d.Value(t, false)
+	result := d.Value(t, plan.RunResult)
 	result.Name = wire.ReturnedType
 	return result
 }

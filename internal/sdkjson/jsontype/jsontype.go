@@ -122,3 +122,21 @@ func (c *checker) checkKey(key reflect.Type, at place) {
 		c.add("JSON cannot carry %s, which has keys of the type %s: use strings, integers, or a type with MarshalText and UnmarshalText", at.name, key)
 	}
 }
+
+// MissingMethod names what a type lacks that has a method only to write or only to read its values.
+// It is empty for other types. A key is written only by a MarshalText that has a value receiver.
+func MissingMethod(t reflect.Type, isKey bool) string {
+	switch written := reflect.PointerTo(t); {
+	case isKey && readsText(t) && !writesText(t):
+		return "MarshalText with a value receiver"
+	case isKey || reads(t) == writes(written):
+		return ""
+	case writesJSON(written):
+		return "UnmarshalJSON"
+	case writesText(written):
+		return "UnmarshalText"
+	case written.Implements(reflect.TypeFor[json.Unmarshaler]()):
+		return "MarshalJSON"
+	}
+	return "MarshalText"
+}

@@ -37,10 +37,9 @@ type Host interface {
 	// IsOwnField reports whether a type is an output, a timer or a map of package sf.
 	IsOwnField(t reflect.Type) bool
 
-	// Message checks the type of a message. Value checks one that travels as JSON within a request, and
-	// with isStrict refuses the fields that the type lacks.
+	// Message checks the type of a message. Value checks one that travels as JSON within a request.
 	Message(t reflect.Type) *runs.Type
-	Value(t reflect.Type, isStrict bool) *runs.Type
+	Value(t reflect.Type, use ValueUse) *runs.Type
 	// Take lets inputs and other functions send a message, to which the workflow may reply. It returns
 	// whether any has said that it does.
 	Take(by reflect.Method, name string, message, reply reflect.Type) (isSent func() bool)
@@ -49,6 +48,16 @@ type Host interface {
 	// Publish binds a field like an Out of package sf, which like points to.
 	Publish(field reflect.StructField, like any) runs.Output
 }
+
+// A ValueUse says who reads a value of a workflow.
+type ValueUse int
+
+// The uses of a value.
+const (
+	StepInput  ValueUse = iota // The step refuses the fields that its type lacks.
+	StepResult                 // The run reads it back.
+	RunResult                  // It may be only for web clients, who need no Go type.
+)
 
 // A Receiver is where the messages of a field go.
 type Receiver struct {
