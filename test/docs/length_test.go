@@ -38,7 +38,7 @@ func TestThePartsOfTheManualStayWithinTheirBudgets(t *testing.T) {
 		{"the details behind the reference", detailPages, 12_750},
 		{"the pages for contributors", "CONTRIBUTING.md docs/internals/*.md", 12_100},
 		{"the guides", "docs/*.md", 51_200},
-		{"the entries of the changelog", "CHANGELOG.md", 1_600},
+		{"the entries of the changelog", "CHANGELOG.md", 1_500},
 	} {
 		words := 0
 		for _, file := range tracked(t, strings.Fields(part.patterns)...) {
