@@ -17,12 +17,7 @@ import (
 // ownJSONCodec is jsonCodec for what the application reads back. It refuses a value that would change.
 func ownJSONCodec(t reflect.Type) codec {
 	c := jsonCodec(t)
-	var lacks []string
-	eachPart(t, map[reflect.Type]bool{}, func(part reflect.Type) {
-		if lack := lackOf(part); lack != "" {
-			lacks = append(lacks, lack)
-		}
-	})
+	lacks := lacksIn(t, map[reflect.Type]bool{}, false)
 	if lacks == nil {
 		return c
 	}
@@ -44,6 +39,28 @@ func ownJSONCodec(t reflect.Type) codec {
 	return c
 }
 
+// lacksIn lists the lackOf each type within a type. One with its own encoding may also write its unexported fields.
+func lacksIn(t reflect.Type, seen map[reflect.Type]bool, isHidden bool) (lacks []string) {
+	if seen[t] {
+		return nil
+	}
+	seen[t], isHidden = true, isHidden || jsontype.HasOwnEncoding(t)
+	if lack := lackOf(t); lack != "" {
+		lacks = append(lacks, lack)
+	}
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
+		lacks = append(lacks, lacksIn(t.Elem(), seen, isHidden)...)
+	case reflect.Struct:
+		for field := range t.Fields() {
+			if isHidden || isInJSON(field) {
+				lacks = append(lacks, lacksIn(field.Type, seen, isHidden)...)
+			}
+		}
+	}
+	return lacks
+}
+
 // lackOf says which method to add to a type or to its keys, or is empty.
 func lackOf(t reflect.Type) string {
 	method := jsontype.MissingMethod(t, false)
@@ -63,18 +80,17 @@ func findLack(v, back reflect.Value, outer string) string {
 	t := v.Type()
 	own := lackOf(t)
 	lack := cmp.Or(own, outer)
-	differs := func(is bool) string { return map[bool]string{true: lack}[is] }
 	switch kind := t.Kind(); {
 	case !v.CanInterface() && kind != reflect.Struct:
 		return ""
-	case own == "" && jsontype.HasOwnEncoding(t):
-		return differs(lack != "" && v.CanInterface() && !bytes.Equal(jsonOf(v), jsonOf(back)))
+	case v.CanInterface() && (jsontype.HasOwnEncoding(t) && !jsontype.OnlyWrites(t) || kind == reflect.Map && jsontype.HasOwnEncoding(t.Key())):
+		return findLackInJSON(v, back, lack)
 	case kind == reflect.Pointer && !v.IsNil() && !back.IsNil():
 		return findLack(v.Elem(), back.Elem(), lack)
 	case kind == reflect.Struct:
 		return findLackInFields(v, back, lack)
 	case kind != reflect.Slice && kind != reflect.Array && kind != reflect.Map:
-		return differs(!isSame(v, back))
+		return findLackInJSON(v, back, lack)
 	case v.Len() != back.Len():
 		return lack
 	}
@@ -88,6 +104,14 @@ func findLack(v, back reflect.Value, outer string) string {
 		}
 	}
 	return ""
+}
+
+// findLackInJSON compares two values by what they write. A type that only writes may hide a difference there.
+func findLackInJSON(v, back reflect.Value, lack string) string {
+	if isSame(v, back) || !jsontype.OnlyWrites(v.Type()) && bytes.Equal(jsonOf(v), jsonOf(back)) {
+		return ""
+	}
+	return cmp.Or(append(lacksIn(v.Type(), map[reflect.Type]bool{}, false), lack)...)
 }
 
 func findLackInFields(v, back reflect.Value, lack string) string {

@@ -26,6 +26,8 @@ type ticket struct {
 	caller     Address
 	turn       *turn // of the caller's message; nil if the Reply comes from a state
 	isAnswered atomic.Bool
+	// isWritten shows a Reply that is stored by a type with its own MarshalJSON, where no walk finds it.
+	isWritten atomic.Bool
 }
 
 type anyReply interface {
@@ -71,6 +73,7 @@ func (r Reply[R]) MarshalJSON() ([]byte, error) {
 	if !r.IsWaiting() {
 		return []byte("null"), nil
 	}
+	r.ticket.isWritten.Store(true)
 	return json.Marshal([2]string{string(r.ticket.caller.Type), r.ticket.caller.ID})
 }
 
@@ -102,6 +105,15 @@ func (t *turn) owe(state reflect.Value) {
 	})
 }
 
+// forgetWrites must precede the saving of the states, because a handler may write JSON for other reasons.
+func (t *turn) forgetWrites() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, owed := range t.owed {
+		owed.isWritten.Store(false)
+	}
+}
+
 // checkReplies must follow the saving of the states. Each caller is now answered, or stored once.
 func (ctx *Context) checkReplies() error {
 	t := ctx.turn
@@ -125,7 +137,7 @@ func (ctx *Context) checkReplies() error {
 	}
 	for _, owed := range t.owed {
 		switch {
-		case owed.isAnswered.Load() || places[owed] == 1:
+		case owed.isAnswered.Load() || places[owed] == 1 || places[owed] == 0 && owed.isWritten.Load():
 		case places[owed] > 1:
 			return ctx.failAtMistake("has stored one sf.Reply in two places, so its caller could be answered twice: keep it in one")
 		case owed.turn == t:

@@ -1,6 +1,7 @@
 """What a function sets outside the fields of its state fails the call, and is named."""
 
 import threading
+import uuid
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from datetime import timedelta
@@ -29,6 +30,10 @@ class Cart:
     def doubled(self) -> int:
         return 2 * self.calls
 
+    @cached_property
+    def notes(self) -> list[str]:
+        return [self.note]
+
 
 @dataclass
 class Lines:
@@ -53,6 +58,18 @@ class Nested:
     carts: dict[str, Cart] = field(default_factory=dict)
     entries: sf.Map[str, Cart] = field(default_factory=sf.Map)
     indexed: list[Indexed] = field(default_factory=list)
+
+
+@dataclass
+class Numbered:
+    calls: int = 0
+    first: Line = field(default_factory=Line)
+    lines: list[Line] = field(default_factory=list)
+
+    def __post_init__(self) -> None:
+        self.token = uuid.uuid4()
+        for position, line in enumerate([self.first, *self.lines]):
+            vars(line).update(position=position, cart=self)
 
 
 class Struct(msgspec.Struct, dict=True):
@@ -98,6 +115,8 @@ def set_beside_a_large_field(state: Any) -> None:
         (Cart, lambda state: setattr(state, "lsat", None), "Cart.lsat"),
         (Cart, lambda state: setattr(state, "itself", state), "Cart.itself"),
         (Cart, lambda state: setattr(state.last, "cnts", 1), "Line.cnts"),
+        (Cart, lambda state: state.notes.append("a"), "Cart.notes"),
+        (Numbered, lambda state: state.lines.append(misspelt()), "Line.cnts"),
         (Cart, set_beside_a_large_field, "Cart.totl"),
         (Lines, lambda state: setattr(state, "totl", 1), "Lines.totl"),
         (Lines, set_on_entry, "Line.cnts"),
@@ -128,7 +147,7 @@ def test_no_later_attempt_loses_the_attribute(change: Callable[[Any], object]) -
 
 
 def test_a_cached_property_is_no_lost_attribute() -> None:
-    play(Cart, lambda state: state.doubled)
+    play(Cart, lambda state: (state.doubled, state.notes))
     play(Nested, lambda state: state.carts.setdefault("a", Cart()).doubled)
 
 
@@ -156,6 +175,10 @@ def test_what_an_inner_class_makes_itself_is_not_lost() -> None:
     play(Nested, lambda state: state.indexed.append(Indexed(state.calls)))
 
 
+def test_what_a_state_gives_its_parts_is_not_lost() -> None:
+    play(Numbered, lambda state: state.lines.append(Line()))
+
+
 def test_large_values_are_seldom_walked(monkeypatch: pytest.MonkeyPatch) -> None:
     def change(state: Nested) -> None:
         state.carts["a"] = Cart(note="x" * 100_000, last=Line() if state.calls == 1 else misspelt())
@@ -171,8 +194,17 @@ class Shared:
     items = []  # noqa: RUF012
 
 
+class SharedStruct(msgspec.Struct):
+    calls: int = 0
+    items = []  # noqa: RUF012
+
+
+class Registered:
+    registry: ClassVar[dict[str, int]] = {}
+
+
 @dataclass
-class Constants:
+class Constants(Registered):
     calls: int = 0
     lines: list[Line] = field(default_factory=list)
     PRICES = {"tea": 3}  # noqa: RUF012
@@ -186,6 +218,8 @@ def test_an_empty_collection_without_an_annotation_is_refused() -> None:
     play(Constants, lambda state: None)
     with pytest.raises(TypeError, match=r"Shared\.items has no annotation, so all ids would share it"):
         play(Shared, lambda state: None)
+    with pytest.raises(TypeError, match=r"SharedStruct\.items has no annotation"):
+        play(SharedStruct, lambda state: None)
 
 
 @dataclass

@@ -1,7 +1,6 @@
 """Tombstones, forgetting an address, and workers that have neither."""
 
 import struct
-from contextlib import nullcontext
 from dataclasses import dataclass, field
 from datetime import timedelta
 
@@ -12,6 +11,7 @@ import statefun_kafka as sf
 from statefun_kafka import TOMBSTONE
 from statefun_kafka._app.context import _warn_of_null
 from statefun_kafka._app.features import offer
+from statefun_kafka._app.forgotten import warn_of_lost_change
 from statefun_kafka._app.module import Addresses, required_features, write
 from statefun_kafka.testing import Record, TestKit
 from statefun_kafka.workflow import Workflow
@@ -162,7 +162,7 @@ class Profile:
         (lambda old: setattr(old, "tags", sf.Map()), ["tags"]),
     ],
 )
-def test_a_change_of_the_state_from_before_forgetting_fails_the_call(use, lost):
+def test_a_change_of_the_state_from_before_forgetting_is_logged_once(use, lost, caplog):
     own = sf.App("test")
 
     @own.function
@@ -175,14 +175,15 @@ def test_a_change_of_the_state_from_before_forgetting_fails_the_call(use, lost):
             ctx.forget()
             use(state)
 
+    warn_of_lost_change.cache_clear()
     kit = TestKit(own)
-    kit.send(profile, "ada", "stored")
-    with pytest.raises(ValueError, match=f"changes {lost[0]} in a state object from before") if lost else nullcontext():
-        kit.send(profile, "ada", "new")
-    assert bool(kit._states) == bool(lost)
+    for message in ["stored", "new"] * 2:
+        kit.send(profile, "ada", message)
+    assert [each.args[1] for each in caplog.records if "ctx.forget()" in each.msg] == lost
+    assert not kit._states
 
 
-def test_a_state_that_is_assigned_again_after_forgetting_is_saved():
+def test_a_state_that_is_assigned_again_after_forgetting_is_saved_without_a_warning(caplog):
     own = sf.App("test")
 
     @own.function
@@ -195,9 +196,10 @@ def test_a_state_that_is_assigned_again_after_forgetting_is_saved():
     kit = TestKit(own)
     kit.send(visit, "ada", "")
     assert kit.state(visit, "ada") == Customer(7)
+    assert "ctx.forget()" not in caplog.text
 
 
-def test_a_field_that_is_carried_over_to_the_new_state_may_change():
+def test_a_field_that_is_carried_over_to_the_new_state_changes_without_a_warning(caplog):
     own = sf.App("test")
 
     @own.function
@@ -210,3 +212,4 @@ def test_a_field_that_is_carried_over_to_the_new_state_may_change():
     kit = TestKit(own)
     kit.send(carry, "ada", "")
     assert kit.state(carry, "ada").large == [1]
+    assert "ctx.forget()" not in caplog.text

@@ -25,6 +25,7 @@ type (
 	Lenient struct {
 		At    time.Time `json:"at"`
 		Lines []int     `json:"lines,omitzero"`
+		More  any       `json:"more"`
 	}
 	Decimal struct{ text string }
 )
@@ -54,6 +55,35 @@ func (l *Lenient) UnmarshalJSON(text []byte) error {
 		return l.At.UnmarshalJSON(text)
 	}
 	return json.Unmarshal(text, (*plain)(l))
+}
+
+// Boxed has both methods, which hide its value.
+type Boxed[V any] struct{ value V }
+
+func (b Boxed[V]) MarshalJSON() ([]byte, error)     { return json.Marshal(b.value) }
+func (b *Boxed[V]) UnmarshalJSON(text []byte) error { return json.Unmarshal(text, &b.value) }
+
+type Door struct {
+	Waiting Boxed[sf.Reply[string]] `state:"waiting"`
+}
+
+func (d *Door) Knock(_ *sf.Context, _ Order, reply sf.Reply[string]) error {
+	d.Waiting.value = reply
+	return nil
+}
+
+func (d *Door) Open(ctx *sf.Context, _ Other) error {
+	d.Waiting.value.Send(ctx, "come in")
+	return nil
+}
+
+func TestAReplyMayBeStoredByATypeWithItsOwnEncoding(t *testing.T) {
+	k := sftest.New(t, sf.New("shop", sf.Func("door", Door{}, sf.Web[Order]{}, sf.Web[Other]{})))
+	call := k.Post("door", "a", Order{})
+	k.Post("door", "a", Other{})
+	if call.Status != 200 {
+		t.Errorf("the caller gets %d %s", call.Status, call.Body)
+	}
 }
 
 type Wrapped[V any] struct {
@@ -102,7 +132,9 @@ func TestAValueWithHalfAnEncodingReadsBackOrIsRefused(t *testing.T) {
 	expectKept(t, map[Currency]int{1: 5}, "Currency the method MarshalText with a value receiver")
 	expectKept(t, map[Currency]int{978: 5}, "")
 	expectKept(t, Euros(0), "")
-	expectKept(t, Lenient{time.Date(2027, 1, 5, 9, 0, 0, 0, time.FixedZone("CET", 3600)), []int{}}, "")
+	expectKept(t, Lenient{time.Date(2027, 1, 5, 9, 0, 0, 0, time.FixedZone("CET", 3600)), []int{}, map[string]any{"a": []any{1}}}, "")
+	expectKept(t, Boxed[Euros]{1230}, "Euros the method MarshalJSON")
+	expectKept(t, Boxed[Lenient]{}, "")
 }
 
 type Offer struct {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/sf"
 	"github.com/statefun-kafka/statefun-kafka/sf/sftest"
 	"github.com/statefun-kafka/statefun-kafka/sf/workflow"
 )
@@ -82,4 +83,45 @@ func TestARunThatHasGoneOnAfterALimitInThePastStillFits(t *testing.T) {
 		return past.Sleep(time.Hour)
 	})
 	expectCheck(t, app, exportHead+export+"\n", `"runs":1,"misfits":0`)
+}
+
+func TestWhatWasInTimeCountsUnderALimitThatIsSetLate(t *testing.T) {
+	for _, order := range []sf.BacklogOrder{sf.ByArrival, sf.ByTime} {
+		for at, want := range map[time.Duration]error{time.Minute: nil, 15 * time.Minute: workflow.ErrTimeout} {
+			code := func(f *Flow, ctx *workflow.Context) (string, error) {
+				deadline, future := ctx.Now().Add(10*time.Minute), ctx.After(at)
+				if err := ctx.Sleep(20 * time.Minute); err != nil {
+					return "", err
+				}
+				past, stop := ctx.WithDeadline(deadline)
+				defer stop()
+				_, ofSelect := workflow.Select(past, future)
+				_, ofSignal := f.Note.Receive(past)
+				return fmt.Sprint(ofSelect, ofSignal), nil
+			}
+			flow := Flow{Code: code, Work: workflow.Do((&lab{}).work), Export: workflow.Do((&lab{}).work)}
+			l := &lab{t: t, Kit: sftest.New(t, sf.New("lab", sf.Options{BacklogOrder: order}, workflow.Func("part", Part{Work: flow.Work}),
+				workflow.Func("flow", flow, sf.In[Go]{Topic: "starts"}, sf.In[Note]{Topic: "notes"})))}
+			l.start()
+			l.Advance(at)
+			l.Produce("notes", "a", Note{"yes"})
+			l.Advance(time.Hour)
+			l.expectResult(fmt.Sprint(want, want))
+		}
+	}
+}
+
+func TestARetryAfterALimitInThePastRepeatsNoEarlierStep(t *testing.T) {
+	l := newLab(t, func(f *Flow, ctx *workflow.Context) (string, error) {
+		if err := f.do(ctx, "charge", ""); err != nil {
+			return "", err
+		}
+		past, stop := ctx.WithDeadline(ctx.Now().Add(-time.Hour))
+		defer stop()
+		return f.Work.Run(past, "ship")
+	})
+	l.start()
+	l.expect("failed", "charge")
+	l.retry(sftest.RetryOptions{})
+	l.expect("failed", "charge")
 }

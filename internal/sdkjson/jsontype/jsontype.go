@@ -140,3 +140,6 @@ func MissingMethod(t reflect.Type, isKey bool) string {
 	}
 	return "MarshalText"
 }
+
+// OnlyWrites reports whether a type has a method to write its values, and none to read them.
+func OnlyWrites(t reflect.Type) bool { return writes(reflect.PointerTo(t)) && !reads(t) }

@@ -46,10 +46,11 @@ type plan struct {
 func (p *plan) isScalar() bool { return p.form >= boolForm }
 
 // losesNull reports whether a type that reads itself takes null for another value, as decimal types take it for 0.
-func (p *plan) losesNull() bool {
+func (p *plan) losesNull() (loses bool) {
 	if p.own == nil {
 		return false
 	}
+	defer func() { loses = recover() != nil || loses }() // A writer need not expect a zero value.
 	value := reflect.New(p.own).Interface()
 	if json.Unmarshal([]byte("null"), value) != nil {
 		return true

@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
@@ -45,7 +46,7 @@ func (s *Scope) Select(ops ...*Op) (first int, err error) {
 	case ops[first].err != nil:
 		return -1, ops[first].err
 	case s.wasOverBefore(ops[first].entry):
-		return -1, s.over()
+		return -1, cmp.Or(s.over(), s.past())
 	}
 	return first, nil
 }

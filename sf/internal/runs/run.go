@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"runtime"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 	"unicode/utf8"
@@ -85,6 +86,7 @@ type Op struct {
 
 	delay  time.Duration // of a timer
 	isDate bool
+	isPast bool // It is a timeout that was over when it began: see Scope.past.
 
 	callee  statefun.Address
 	isChild bool
@@ -393,6 +395,9 @@ func (r *run) refusal(s *Scope, text string) error {
 		room = wire.CompensationBytes
 	}
 	if err := s.over(); err != nil {
+		return err
+	}
+	if err := s.past(); err != nil && !strings.HasPrefix(text, kindReceive+" ") {
 		return err
 	}
 	if r.size > room {

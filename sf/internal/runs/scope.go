@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -80,7 +81,21 @@ func (s *Scope) Err() error {
 	if err := s.run.enter(); err != nil {
 		return err
 	}
-	return s.over()
+	return cmp.Or(s.over(), s.past())
+}
+
+// past returns the error of a limit that lay in the past when it was set. No step begins under it, but
+// waits last until its timer has fired. So a signal or a result that was in time counts, however late the code is.
+func (s *Scope) past() error {
+	if i := slices.IndexFunc(s.timeouts, func(t *Op) bool { return t.isPast && t.err == nil }); i >= 0 {
+		return ErrTimeout.causedBy(s.timeouts[i].entry)
+	}
+	return nil
+}
+
+// isPastAt reports whether such a limit, whose timer has not fired yet, lies before a time.
+func (s *Scope) isPastAt(millis int64) bool {
+	return slices.ContainsFunc(s.timeouts, func(t *Op) bool { return t.isPast && t.err == nil && t.isOpen() && t.Due < millis })
 }
 
 func (s *Scope) isOver() bool { return s.over() != nil }
@@ -109,7 +124,9 @@ func (s *Scope) wasOverBefore(e *entry) bool {
 	if r := s.run; !s.undoes && (r.unstored != nil || r.cancels > 0 && !s.isShielded && r.cancelledAt < e.Done) {
 		return true
 	}
-	return slices.ContainsFunc(s.timeouts, func(t *Op) bool { return t.err != nil || s.run.hasPassed(t.entry) && t.Done < e.Done })
+	return slices.ContainsFunc(s.timeouts, func(t *Op) bool {
+		return t.err != nil || s.run.hasPassed(t.entry) && t.Done < e.Done || t.isPast && t.Due < e.At && e.Done <= t.Turn
+	})
 }
 
 // WithoutCancel returns a Scope that no Cancel and no outer timeout ends.

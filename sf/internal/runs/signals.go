@@ -179,7 +179,7 @@ func (a *address) forgetOverflow() {
 // receive gives the code its next signal, unless that may have overtaken a timer.
 func (a *address) receive() (hasReceived bool, err error) {
 	signal := a.box.oldest(a.isAwaited)
-	if signal == nil {
+	if signal == nil || a.run.receiverOf(signal.Type).scope.isPastAt(signal.At) {
 		return false, nil
 	}
 	if timer := a.run.passedTimer(signal, a.probe); timer != nil && !a.byArrival {

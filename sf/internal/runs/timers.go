@@ -1,7 +1,6 @@
 package runs
 
 import (
-	"cmp"
 	"reflect"
 	"slices"
 	"strconv"
@@ -45,7 +44,7 @@ func (s *Scope) WithTimeout(term Term) (limited *Scope, stop func()) {
 	r, t, next := s.run, s.timer(kindTimeout, term), *s
 	next.timeouts = append(slices.Clip(s.timeouts), t)
 	return &next, func() {
-		if r.enter() == nil && t.err == nil && r.isLive && t.isOpen() {
+		if r.enter() == nil && t.err == nil && r.isLive && t.isOpen() && !t.isPast {
 			r.j.change(t.entry).Left = true
 			r.effects = append(r.effects, func(ctx *statefun.Context) { ctx.Cancel(r.j.key(t.entry)) })
 		}
@@ -70,7 +69,7 @@ func (s *Scope) timer(kind string, term Term) *Op {
 	o.send = func(ctx *statefun.Context) { r.schedule(ctx, o) }
 	isNew, in := r.expected() == nil, inputOf([]byte(text), reflect.ValueOf(text))
 	if kind == kindTimeout && (due < r.now || term.Delay < 0) && !r.beginsNext(kind, in) {
-		return r.refuse(o, cmp.Or[error](s.over(), ErrTimeout))
+		o.isPast, in = true, inputOf([]byte("past "+text), reflect.ValueOf("past "+text))
 	}
 	if r.begin(o, kind, in).err == nil && (isNew || o.isDate && r.isLive) {
 		o.Due = due // A retry has cleared that of an old entry.
@@ -78,8 +77,8 @@ func (s *Scope) timer(kind string, term Term) *Op {
 	return o
 }
 
-// beginsNext reports whether the journal has a step at this place. A limit in the past gets no entry,
-// but has one in a journal of 0.9.0, whose run went on until the timer fired.
+// beginsNext reports whether the journal has a step at this place. A limit in the past has an input
+// of its own, but not in a journal of 0.9.0, whose run began further steps until the timer fired.
 func (r *run) beginsNext(text string, in input) bool {
 	e := r.expected()
 	return e != nil && e.Turn == r.turn && e.Name == numbered(text, r.names[text]+1) && in.matches(e.Input)

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections import ChainMap, Counter, deque
+from collections import Counter, deque
 from collections.abc import Callable, Iterator, Sequence
-from functools import cache, cached_property
-from inspect import getattr_static
-from types import MemberDescriptorType
+from contextlib import suppress
+from inspect import get_annotations, getattr_static
+from types import FunctionType, MemberDescriptorType
 from typing import Any, get_origin
+
+from msgspec import Struct
 
 from .._codec.classes import declared, fields_of, hints_of
 from .._codec.round_trips import difference
@@ -23,13 +25,16 @@ _SAMPLE = 100
 # up to so many bytes, and later only one save in so many.
 _FIRST_BYTES, _DEEP_SAMPLE = 64 << 10, 1000
 
+_COLLECTIONS = list | dict | set | deque
+
 
 class Attributes:
     """The attributes of the objects of one class."""
 
     def __init__(self, cls: Any) -> None:
         self.cls = cls
-        self.settled = _harmless_names(cls)
+        self.settled = {each.name for each in fields_of(cls) or ()} | {"__orig_class__"}
+        """The names that need no look."""
         self.usual = sum(each.init and not _is_slot(cls, each.name) for each in fields_of(cls) or ())
         """An object with so many attributes has only fields. Counting is the cheapest test."""
         self._looks: Counter[str] = Counter()
@@ -45,7 +50,8 @@ class Attributes:
         has is not lost.
         """
         for name, attribute in list(peek(value, "__dict__").items()):
-            if name in self.settled:
+            # The next call computes a cached property again, so only what was put into it can be lost.
+            if name in self.settled or (_is_cached(self.cls, name) and not isinstance(attribute, _COLLECTIONS)):
                 continue
             looks = self._looks[name] = self._looks[name] + 1
             if (looks > _SAMPLE and looks % _SAMPLE) or any(_comes_with(make, each, name, attribute) for each in forms):
@@ -66,15 +72,15 @@ class InnerAttributes:
         is_class = isinstance(annotation, type)
         return any(cls.__dictoffset__ for each in (hints_of(annotation).values() if is_class else [annotation]) for cls in _classes(each))
 
-    def refuse_lost(self, value: Any, make: Callable[[Any], Any], stored: Any, data: bytes) -> None:
+    def refuse_lost(self, value: Any, make: Callable[[Any], Any], forms: Sequence[Any], size: int) -> None:
         """An attribute that the stored objects have too, before or after the call, is made by its class."""
         self._saves += 1
         if self._bytes > _FIRST_BYTES and self._saves % _DEEP_SAMPLE:
             return
-        self._bytes += len(data)
+        self._bytes += size + 1
         try:
             lost = set(_inner_attributes(value))
-            for form in data, stored:
+            for form in forms:
                 if lost and form is not None:
                     lost.difference_update(_inner_attributes(make(form)))
         except Exception:  # Whether the value can be stored is for its own check to say.
@@ -88,12 +94,20 @@ def refuse_shared(annotation: Any) -> None:
     """Without an annotation, items = [] is no field, and items.append sets no attribute that a call
     could notice. A collection with content may be a constant, but an empty one is there to be filled."""
     for cls in _classes(annotation):
-        if (annotated := getattr(cls, "__dataclass_fields__", None)) is None:  # It has each ClassVar too.
-            continue
-        for name, value in ChainMap(*(dict(vars(base)) for base in cls.__mro__)).items():
-            if isinstance(value, list | dict | set | deque) and not value and not name.startswith("__") and name not in annotated:
+        for name, value in _unannotated(cls):
+            if isinstance(value, _COLLECTIONS) and not value and not name.startswith("__"):
                 advice = f"write {name}: TYPE = field(default_factory=…), or annotate it with ClassVar"
                 raise TypeError(f"{cls.__name__}.{name} has no annotation, so all ids would share it, and it would not be saved: {advice}")
+
+
+def _unannotated(cls: type) -> Iterator[tuple[str, Any]]:
+    """What a dataclass or a Struct, or a base of that kind, has without an annotation. Pydantic refuses that itself."""
+    for base in cls.__mro__:
+        if "__dataclass_fields__" in vars(base):  # It has each ClassVar too.
+            yield from (item for item in vars(base).items() if item[0] not in vars(base)["__dataclass_fields__"])
+        elif issubclass(base, Struct):
+            with suppress(NameError):  # Since Python 3.14, annotations are evaluated here.
+                yield from (item for item in vars(base).items() if item[0] not in get_annotations(base))
 
 
 def _classes(annotation: Any) -> Iterator[Any]:
@@ -105,17 +119,16 @@ def _classes(annotation: Any) -> Iterator[Any]:
 def _inner_attributes(value: Any) -> Iterator[tuple[type, str]]:
     """The attributes that are no fields, of the objects within a value."""
     for _, part in parts(value):
-        if fields_of(part.__class__) is not None:
-            names = getattr(part, "__dict__", {}).keys() - _harmless_names(part.__class__)
-            yield from ((type(part), name) for name in names)
+        if (fields := fields_of(part.__class__)) is not None:
+            names = getattr(part, "__dict__", {}).keys() - {"__orig_class__", *(each.name for each in fields)}
+            yield from ((type(part), name) for name in names if not _is_cached(type(part), name))
         yield from _inner_attributes(part)
 
 
-@cache
-def _harmless_names(cls: type) -> frozenset[str]:
-    """The fields, and what the next call computes again."""
-    cached = (name for base in cls.__mro__ for name, value in vars(base).items() if isinstance(value, cached_property))
-    return frozenset({"__orig_class__", *cached, *(each.name for each in fields_of(cls) or ())})
+def _is_cached(cls: type, name: str) -> bool:
+    """Whether the class computes the attribute at its first use, as cached_property does."""
+    kind = type(getattr_static(cls, name, None))
+    return hasattr(kind, "__get__") and not hasattr(kind, "__set__") and kind is not FunctionType
 
 
 def _is_slot(cls: Any, name: str) -> bool:
@@ -129,8 +142,10 @@ def _lost(cls: type, name: str) -> ValueError:
 
 def _comes_with(make: Callable[[Any], Any], form: Any, name: str, attribute: Any) -> bool:
     try:
-        return difference(attribute, vars(make(form))[name]) is None
-    except KeyError:
+        made = getattr(make(form), name)
+        # If two new objects differ too, as by a reading of the clock, nothing is known.
+        return difference(attribute, made) is None or difference(made, getattr(make(form), name)) is not None
+    except AttributeError:
         return False
     except (Exception, NotSent):  # Nothing is known, as of an attribute that contains itself.
         return True

@@ -1,9 +1,11 @@
-"""Refuses changes of the state object that a function has kept over ctx.forget(), which would not be saved."""
+"""Notices changes of the state object that a function has kept over ctx.forget(), which are not saved."""
 
 from __future__ import annotations
 
+from functools import cache
 from typing import TYPE_CHECKING, Any
 
+from .log import log
 from .unread import Unread, peek
 
 if TYPE_CHECKING:
@@ -18,17 +20,17 @@ class ForgottenState:
         self._fields = {cell: _snapshot(cell, state) for cell in layout.cells}
         self._maps = {cell.attribute: getattr(state, cell.attribute, None) for cell in layout.maps}
 
-    def refuse_changes(self, function: str, saved: Any) -> None:
-        """Raises if a field has changed since, unless the saved state has the change too. The entries of maps are left to MapCall."""
+    def warn_of_changes(self, function: str, saved: Any) -> None:
+        """Logs the fields that have changed since, unless the saved state has the change too. The entries of maps are left to MapCall."""
         for cell, before in self._fields.items():
             now = _snapshot(cell, self.state)
             if now == before or (isinstance(before, Unread) and _was_only_read(cell, before, now)):
                 continue
             if saved is None or now != _snapshot(cell, saved):
-                raise lost_change(function, cell.attribute)
+                warn_of_lost_change(function, cell.attribute)
         for attribute, map in self._maps.items():
             if getattr(self.state, attribute, None) is not map:
-                raise lost_change(function, attribute)
+                warn_of_lost_change(function, attribute)
 
 
 def _snapshot(cell: Cell, state: Any) -> Unread | bytes | None:
@@ -47,7 +49,11 @@ def _was_only_read(cell: Cell, before: Unread, now: object) -> bool:
         return False
 
 
-def lost_change(function: str, attribute: str) -> ValueError:
-    """The error for such a change of a field."""
-    advice = "read ctx.state again after ctx.forget()"
-    return ValueError(f"{function} changes {attribute} in a state object from before ctx.forget(), which cannot be saved: {advice}")
+@cache
+def warn_of_lost_change(function: str, attribute: str) -> None:
+    """Warns once for each field of a function."""
+    log.warning(
+        "%s changes %s in a state object from before ctx.forget(), which is not saved: read ctx.state again after ctx.forget()",
+        function,
+        attribute,
+    )
