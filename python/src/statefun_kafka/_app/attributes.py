@@ -136,7 +136,7 @@ def _is_slot(cls: Any, name: str) -> bool:
 
 
 def _lost(cls: type, name: str) -> ValueError:
-    advice = f"declare it as {name}: TYPE = DEFAULT, or if it may be lost, with field(init=False, compare=False)"
+    advice = f"declare it as {name}: TYPE = DEFAULT, or if it may be lost, with field(default=None, init=False, compare=False)"
     return ValueError(f"{cls.__name__}.{name} is set, but is no field, so it cannot be saved: {advice}")
 
 
