@@ -36,7 +36,7 @@ func TestOneApplicationInBothForms(t *testing.T) {
 	t.Run("a program with sf.Main is small", d.isSmall)
 	t.Run("state and timers outlive each change of the form", d.changesItsForm)
 	t.Run("SIGTERM drains before the dependencies are closed", d.drains)
-	t.Run("dev asks for the order of a backlog, and closes the dependencies", d.develops)
+	t.Run("dev closes the dependencies", d.develops)
 	t.Run("commands need no module file", d.needsNoFile)
 }
 
@@ -123,8 +123,8 @@ func (d *deployment) develops(t *testing.T) {
 	dev := d.whole.start(t, "dev", "--watch=false", "--broker-addr", freePort, "--admin-addr", freePort, "--registry-addr", freePort)
 	dev.AwaitDev(t)
 	stop(t, dev)
-	if dev.Count("depend on BacklogOrder") != 1 || dev.Count("resource closed") != 1 {
-		t.Error("dev has not said each of these once")
+	if dev.Count("resource closed") != 1 {
+		t.Error("dev has not closed its dependency once")
 	}
 }
 

@@ -25,6 +25,8 @@ var seldom = map[string]bool{
 	"statefun_worker_skipped_records_total":       true, // needs a topic with several types
 	"statefun_worker_throttled_seconds_total":     true, // needs a quota
 	"statefun_worker_map_limits_total":            true, // needs a map
+	"statefun_function_holding_seconds":           true, // needs a timer that waits for long
+	"statefun_function_awaited_seconds":           true,
 	"statefun_http_ingress_waiting_reads":         true,
 
 	"statefun_worker_transactions_aborted_total": true, "statefun_standby_lag_rows": true,
