@@ -149,6 +149,7 @@ func (s *Scope) Receive(signal *Signal) *Op {
 	o.result = signal.Type
 	// Python has no input here. With one in each entry, a run of Go fits no code in Python, and waits.
 	name := signal.Type.shortName()
+	o.isReceive = true
 	return r.begin(o, kindReceive+" "+name, inputOf([]byte(name), reflect.ValueOf(name)))
 }
 

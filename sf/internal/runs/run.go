@@ -9,7 +9,6 @@ import (
 	"reflect"
 	"runtime"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 	"unicode/utf8"
@@ -83,6 +82,7 @@ type Op struct {
 	// hasOtherValue says that only Version.SameSteps lets the step fit its entry.
 	hasOtherValue bool
 	isAwaited     bool // The code has given it to Get or Select.
+	isReceive     bool
 
 	delay  time.Duration // of a timer
 	isDate bool
@@ -337,7 +337,7 @@ func (r *run) stillOpen() []*Op {
 // begin gives a step its entry. In a replay, the entry must be the next one in the journal. Text is the
 // name of the step without a number.
 func (r *run) begin(o *Op, text string, in input) *Op {
-	if err := r.refusal(o.scope, text); err != nil {
+	if err := r.refusal(o, text); err != nil {
 		return r.refuse(o, err)
 	}
 	r.names[text]++
@@ -383,9 +383,9 @@ func (r *run) refuse(o *Op, err error) *Op {
 	return o
 }
 
-// refusal says why no step begins in a Scope.
-func (r *run) refusal(s *Scope, text string) error {
-	room := wire.JournalBytes
+// refusal says why a step does not begin in its Scope.
+func (r *run) refusal(o *Op, text string) error {
+	s, room := o.scope, wire.JournalBytes
 	switch {
 	case !utf8.ValidString(text):
 		r.abort(fmt.Errorf("the id or the key in %q is not UTF-8", text))
@@ -397,7 +397,7 @@ func (r *run) refusal(s *Scope, text string) error {
 	if err := s.over(); err != nil {
 		return err
 	}
-	if err := s.past(); err != nil && !strings.HasPrefix(text, kindReceive+" ") {
+	if err := s.past(); err != nil && !o.isReceive {
 		return err
 	}
 	if r.size > room {
