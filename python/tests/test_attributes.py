@@ -196,7 +196,7 @@ class Shared:
 
 class SharedStruct(msgspec.Struct):
     calls: int = 0
-    items = []  # noqa: RUF012
+    items = []
 
 
 class Registered:

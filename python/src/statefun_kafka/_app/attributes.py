@@ -25,7 +25,7 @@ _SAMPLE = 100
 # up to so many bytes, and later only one save in so many.
 _FIRST_BYTES, _DEEP_SAMPLE = 64 << 10, 1000
 
-_COLLECTIONS = list | dict | set | deque
+_COLLECTIONS = (list, dict, set, deque)
 
 
 class Attributes:
