@@ -48,6 +48,9 @@ const (
 func (rs *Readers) Hold(b *Batch) {
 	defer rs.holdAhead(b) // last, because a limit may set the source aside
 	f := b.Feed
+	if f.IsMailbox() {
+		defer b.noteMailboxRead()
+	}
 	f.brought += b.Bytes
 	if f.reader.kind == ofAside {
 		f.reader.hurries.Store(rs.mayHurry(f, time.Now()))
@@ -76,6 +79,15 @@ func (rs *Readers) Hold(b *Batch) {
 	}
 }
 
+// noteMailboxRead keeps records from overtaking the timers that lie in a mailbox which waits.
+func (b *Batch) noteMailboxRead() {
+	upTo, isAtEnd := time.Now().UnixMilli(), b.End >= b.Readable
+	if n := len(b.Records); n > 0 && !isAtEnd {
+		upTo = b.Records[n-1].Written
+	}
+	b.Feed.Task.Ordering.MailboxRead(upTo, b.Feed.waits != NoReason, isAtEnd)
+}
+
 // Release lets sources be fetched again that have room.
 func (rs *Readers) Release(now time.Time) {
 	for _, r := range rs.now {
@@ -87,6 +99,9 @@ func (rs *Readers) Release(now time.Time) {
 			f.brought = 0
 			if f.waits != NoReason {
 				rs.holdFor(f, rs.stillWaits(f, now), mixed)
+			}
+			if f.IsMailbox() && f.waits == NoReason {
+				f.Task.Ordering.MailboxResumes(now.UnixMilli())
 			}
 		}
 		rs.regulate(r)

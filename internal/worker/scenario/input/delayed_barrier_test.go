@@ -208,6 +208,20 @@ func TestATimerForAnotherIDIsABarrierAtItsReceiver(t *testing.T) {
 	})
 }
 
+// The slow call has more than twice the read budget, at which the mailbox of its worker waits.
+func TestARecordDoesNotOvertakeATimerInAMailboxThatWaits(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		d := newDesk(t, "  limits: {readBudget: 10 KB}\n", cycled, 2)
+		d.put("in", d.a, "set", d.b, "3 due")
+		d.put("in", d.a, "to g", lab.IDIn(1, 2, 1), "takes 20", strings.Repeat("x", 50_000))
+		time.Sleep(6 * time.Second)
+		d.put("in", d.b, "late")
+		time.Sleep(20 * time.Second)
+		d.gets(d.b, "due", "late")
+		d.leavesNoRows()
+	})
+}
+
 func TestInACycleADeadlineWaitsForTheRepliesToWhatWasHeld(t *testing.T) {
 	atEachDesk(t, cycled, func(d *desk, crash func()) {
 		d.put("in", d.a, "set", d.a, "3 to g", d.b, "to f", d.a, "first")
