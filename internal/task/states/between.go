@@ -18,7 +18,7 @@ const searchedEntries = 256
 // another. Where that is not known, it reports true, because waiting is safe: for a map with many
 // entries, and if the store fails, which the next call of the address then reports.
 func (st *Backend) ExpiresBetween(a protocol.Address, after, before int64) bool {
-	if after >= before || !st.mayExpireBefore(before) {
+	if after >= before {
 		return false
 	}
 	names, _, err := st.RowsOf(a) // After a takeover, the function may not have declared its states yet.
@@ -32,8 +32,8 @@ func (st *Backend) ExpiresBetween(a protocol.Address, after, before int64) bool 
 	})
 }
 
-// mayExpireBefore spares the search. A pass that is under way does not know its earliest row yet.
-func (st *Backend) mayExpireBefore(millis int64) bool {
+// MayExpireBefore spares the search of ExpiresBetween. A pass that is under way does not know its earliest row yet.
+func (st *Backend) MayExpireBefore(millis int64) bool {
 	return st.expiry.seen && (st.expiry.earliest < millis || st.expiry.from != nil) ||
 		slices.ContainsFunc(st.mapSweep.passes, func(p *mapPass) bool { return p.kind != passOverMarks && (p.earliest < millis || p.from != nil) })
 }

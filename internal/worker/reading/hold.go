@@ -100,9 +100,6 @@ func (rs *Readers) Release(now time.Time) {
 			if f.waits != NoReason {
 				rs.holdFor(f, rs.stillWaits(f, now), mixed)
 			}
-			if f.IsMailbox() && f.waits == NoReason {
-				f.Task.Ordering.MailboxResumes(now.UnixMilli())
-			}
 		}
 		rs.regulate(r)
 	}
@@ -162,6 +159,9 @@ func (rs *Readers) IsFullOf(fn protocol.TypeName) bool {
 // for the others. So a source whose functions have too much is set aside, to a reader of its own kind.
 func (rs *Readers) holdFor(f *Feed, why Reason, mixed bool) {
 	f.waits = why
+	if f.IsMailbox() && why == NoReason {
+		f.Task.Ordering.MailboxResumes(time.Now().UnixMilli())
+	}
 	forMemory := why == BudgetUsed && !f.IsMailbox()
 	if forMemory && mixed && f.reader.kind != ofAside {
 		rs.setAside(f)

@@ -58,13 +58,13 @@ type faultyRun struct {
 	outages []programs.Period
 
 	mu    sync.Mutex
-	ended map[programAct]time.Time
+	ended map[programAct][]time.Time
 }
 
 // newFaultyRun draws all from the first seed of a group. It makes the programs anew, with each set of
 // extras. A run costs by its duration, so more programs are nearly free.
 func newFaultyRun(t *testing.T, g programs.Group, application string) *faultyRun {
-	r := &faultyRun{ended: map[programAct]time.Time{}}
+	r := &faultyRun{ended: map[programAct][]time.Time{}}
 	seed := g[0].Seed
 	r.rng = rand.New(rand.NewPCG(seed, 3))
 	for i := range uint64(max(len(g), 4)) {
@@ -147,7 +147,7 @@ func (r *faultyRun) serve(t *testing.T, isRemote bool) (url string, change func(
 			}
 			if p, number := r.group.ActOf(ctx.Self().ID, m.Bytes()); programs.TypeName(p.Acts[number].At.Function) == ctx.Self().Type {
 				r.mu.Lock()
-				r.ended[programAct{p, number}] = time.Now()
+				r.ended[programAct{p, number}] = append(r.ended[programAct{p, number}], time.Now())
 				r.mu.Unlock()
 			}
 			return f.Invoke(ctx, m)
@@ -283,7 +283,18 @@ func (r *faultyRun) keepPaused(paused map[programs.Address]bool, active []progra
 func (r *faultyRun) endOf(p *programs.Program, number int) time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.ended[programAct{p, number}]
+	if ends := r.ended[programAct{p, number}]; len(ends) > 0 {
+		return ends[len(ends)-1]
+	}
+	return time.Time{}
+}
+
+func (r *faultyRun) shares(p *programs.Program, act, other int) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.ContainsFunc(r.ended[programAct{p, act}], func(end time.Time) bool {
+		return slices.ContainsFunc(r.ended[programAct{p, other}], end.Equal)
+	})
 }
 
 // outcomes says what the faults have done, and fails a run in which they have made nothing wait.
@@ -336,10 +347,20 @@ func TestRandomProgramsUnderFaultsByArrival(t *testing.T) {
 	eachGroup(t, judgeFaultsByArrival)
 }
 
+func TestRareOrdersUnderFaultsByArrival(t *testing.T) {
+	t.Parallel()
+	for name, seed := range map[string]uint64{
+		"the fired timer of another id keeps its place through a crash":    1799217000023,
+		"an expiry waits for what a failing address has to send to itself": 1799217003584,
+	} {
+		virtual.Subtest(t, name, func(t *testing.T) { judgeFaultsByArrival(t, programs.NewGroup(seed, 16)) })
+	}
+}
+
 func judgeFaultsByArrival(t *testing.T, g programs.Group) []string {
 	r := newFaultyRun(t, g, "  backlogOrder: arrival\n")
 	got := r.play()
-	history := &programs.History{Began: r.began, Ended: r.endOf, Outages: r.outages, TellsTimes: r.group.ForwardsHeaders()}
+	history := &programs.History{Began: r.began, Ended: r.endOf, Shares: r.shares, Outages: r.outages, TellsTimes: r.group.ForwardsHeaders()}
 	for _, p := range r.group {
 		if err := p.CheckHistory(got, history); err != nil {
 			t.Errorf("%v\n%+v", err, p.Extras)

@@ -23,6 +23,8 @@ type History struct {
 	Began time.Time // of the first slot
 	// Ended returns the end of the last call that had an act, which is the call that counts.
 	Ended func(p *Program, act int) time.Time
+	// Shares reports whether two acts have been in one call. A page has several calls.
+	Shares func(p *Program, act, other int) bool
 	// Outages are the periods in which a partition may have had no worker.
 	Outages []Period
 	// TellsTimes says that the functions get the timestamps of records, see Group.ForwardsHeaders.
@@ -129,15 +131,32 @@ func (r *replay) findTime(act int) (t Period) {
 }
 
 // earliestBeside lowers the time of an act to the earliest one in its call, if the function cannot tell
-// which of them has caused a message.
+// which of them has caused a message. If it can, it tells the act's live time, which lies before a late timer's date.
 func (r *replay) earliestBeside(act int, at time.Time) time.Time {
+	var least time.Time
 	if r.TellsTimes {
+		least = r.Began.Add(time.Duration(r.Acts[act].Slot) * Slot)
+	}
+	if at.Sub(least) <= precision {
 		return at
 	}
-	for _, other := range r.came(r.Acts[act].At.String()) {
-		if other != act && r.Ended(r.Program, other).Equal(r.Ended(r.Program, act)) && r.timeOf(other).From.Before(at) {
-			at = r.timeOf(other).From
+	came := r.came(r.Acts[act].At.String())
+	for found := []int{act}; len(found) > 0; found = found[1:] {
+		for i, other := range came {
+			isLater := other != 0 && !r.Acts[other].Page && r.Ended(r.Program, other).After(r.Ended(r.Program, act))
+			if other == 0 || other == act || isLater || !r.Shares(r.Program, other, found[0]) {
+				continue
+			}
+			if came[i] = 0; r.Acts[other].Page { // Its next page has the time of an earlier call.
+				found = append(found, other)
+			}
+			if from := r.timeOf(other).From; from.Before(at) {
+				at = from
+			}
 		}
+	}
+	if at.Before(least) {
+		return least
 	}
 	return at
 }
@@ -242,6 +261,9 @@ func (r *replay) checkExpiry(key string) error {
 		case expiry.From.IsZero():
 		case found != "" && t.From.Sub(expiry.From) > passesWithin+precision:
 			return fmt.Errorf("a message sees a state that has expired at %v:%s", r.offset(expiry.From), r.describe(act))
+		case found == "" && expiry.To.After(expiry.From) && r.Acts[act].At.Function == 2 && len(r.Topics[1].Targets) > 1:
+			// In the backlog of an outage, a later record of the other target may have ended the state, and left no result.
+			expiry = Period{}
 		case found == "" && isFirst && expiry.From.Sub(t.To) > passesWithin+precision:
 			return fmt.Errorf("the expiry at %v has overtaken an earlier message:%s", r.offset(expiry.From), r.describe(act))
 		case found == "" && (t.From.Sub(expiry.To) <= passesWithin+precision || !r.isReached(r.Acts[act].At.Function)):

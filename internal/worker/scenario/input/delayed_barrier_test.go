@@ -476,3 +476,35 @@ func TestAfterAnOutageATimerWaitsForWhatASenderSendsToItself(t *testing.T) {
 		d.gets(d.a, "after", "reply", "due")
 	})
 }
+
+// The timer becomes due during the first call after the outage, which is too short to count as stuck.
+func TestATimerWaitsForWhatABacklogSendsToItsOwnAddress(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		d := newDesk(t, "", chained, 1)
+		due := time.Now().Add(time.Minute)
+		d.put("in", d.a, "at", fmt.Sprint(due.UnixMilli()), "due")
+		d.gets(d.a, "at")
+		d.Kill()
+		d.put("in", d.a, "to f", d.a, "own")
+		d.Become(func(ctx context.Context, call *lab.Call, r *lab.Reply) error {
+			time.Sleep(time.Until(due.Add(400 * time.Millisecond)))
+			return d.obey(ctx, call, r)
+		})
+		time.Sleep(time.Until(due.Add(-500 * time.Millisecond)))
+		d.Start()
+		time.Sleep(5 * time.Second)
+		d.gets(d.a, "at", "to", "own", "due")
+	})
+}
+
+// The function test/f stands before test/h in reaches, but the reader test/g passes the reply of test/h on to it.
+func TestATimerBehindAnAskerWaitsForItsOtherReplier(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		d := newDesk(t, "", "reaches: [test/f, test/h, test/g],", 1)
+		d.put("in", d.a, "after 3 due")
+		d.put("other", d.a, "to h", d.a, "stuck to g", d.a, "to f", d.a, "timely")
+		time.Sleep(10 * time.Second)
+		d.mend()
+		d.gets(d.a, "after", "timely", "due")
+	})
+}
