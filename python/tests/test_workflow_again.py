@@ -94,7 +94,7 @@ def test_what_was_put_aside_outlasts_a_retry_that_does_not_get_there():
 
 def test_a_retry_from_an_earlier_step_repeats_all_that_came_after_it():
     bank = Bank(fan_out(3, 1), refused=[2])
-    bank.retry(step="run pay")
+    bank.retry(step="run pay", accept_key_change=True)
     assert bank.asked[5:] == [1, -1, 2, -2, 3, -3]
 
 
@@ -193,10 +193,10 @@ def flooded(monkeypatch, received):
 @pytest.mark.parametrize("received", [0, 6])
 def test_a_retry_gets_the_signals_that_went_round_in_their_order(monkeypatch, caplog, received, wait):
     bank = flooded(monkeypatch, received)
-    bank.retry(step="run pay")  # which fails again
+    bank.retry(step="run pay", accept_key_change=True)  # which fails again
     bank.kit.advance(wait)
     bank.down.clear()
-    bank.retry(step="run pay")
+    bank.retry(step="run pay", accept_key_change=True)
     bank.kit.advance(30 * MINUTE)
     assert (out(bank.kit), "may be lost" in caplog.text) == (["abcdefghijklz"], False)
 

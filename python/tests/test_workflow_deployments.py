@@ -81,10 +81,9 @@ def release(effects, codes, edits=(), numbered=True):
 class Fleet(TestKit):
     """Gives each call and each attempt to a random server, and drops some answers, as an aborted transaction does."""
 
-    def __init__(self, server, chance, numbered=True):
+    def __init__(self, server, chance):
         super().__init__(server)
         self.servers, self.chance = [server], chance
-        self.retry_options = {"accept_key_change": True} if numbered else {}  # A shared edit changes the arguments of all uses.
 
     def _run(self, body):
         for server in self.chance.sample(self.servers, len(self.servers)):
@@ -111,7 +110,7 @@ class Fleet(TestKit):
         state = self.state("t/w", id)
         if state.ended and state.ended.state == "failed":
             with suppress(ValueError):  # An older server refuses it.
-                self.retry("t/w", id, **self.retry_options)
+                self.retry("t/w", id, accept_key_change=True)  # A shared edit changes the arguments of all uses.
         elif not state.ended and state.status.waits[0].startswith("receive"):
             self.send("t/w", id, 0)
         elif not state.ended:
@@ -141,7 +140,7 @@ def deploy_three_releases(chance, effects, numbered):
     for _ in range(2):
         codes.append(edited(codes[-1], chance))
     servers = [release(effects, codes[:count], chance.sample(EDITS, chance.randrange(3)), numbered) for count in (1, 2, 3)]
-    fleet = Fleet(servers[0], chance, numbered)
+    fleet = Fleet(servers[0], chance)
     for count, server in enumerate(servers, 1):
         server.names_mistakes = chance.random() < 0.3  # Without it, runs are cached.
         fleet.servers = servers[chance.randrange(count) : count]
@@ -154,7 +153,6 @@ def deploy_three_releases(chance, effects, numbered):
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_with_a_list_each_run_ends(seed):
-    """This test also runs on the package of 0.6.0, so that one can tell whether a run has ended there."""
     fleet, began = deploy_three_releases(random.Random(seed), defaultdict(list), numbered=False)
     fleet.finish(began)
 

@@ -21,7 +21,7 @@ class Bank:
         self.asked, self.keys, self.refused, self.down = [], [], set(refused), set(down)
         app = sf.App("t")
 
-        @app.step
+        @app.step(attempts=3)
         def pay(amount: int) -> int:
             self.asked.append(amount)
             self.keys.append(sf.step_key())
@@ -64,7 +64,7 @@ def test_a_retry_begins_at_the_failed_step_also_after_its_result_has_expired(mon
 
 def test_a_retry_can_begin_earlier_and_the_same_retry_again_does_nothing():
     bank = Bank(three, refused=[3])
-    retry = Retry("run pay #2", run=bank.state().history.run)
+    retry = Retry("run pay #2", run=bank.state().history.run, accept_key_change=True)
     bank.kit.send("t/w", "x", retry)
     bank.kit.send("t/w", "x", retry)
     assert bank.asked == [1, 2, 3, 2, 3]
@@ -79,7 +79,7 @@ def test_a_retry_of_a_fan_out_repeats_only_what_has_failed():
     assert (bank.asked[6:], out(bank.kit)) == ([1, 4], ["[0, 1, 2, 3, 4, 5]"])
 
 
-def test_a_run_that_has_undone_steps_is_retried_only_by_force():
+def test_a_run_that_has_undone_steps_is_not_retried_even_by_force():
     async def code(wf, pay):
         await wf.run(pay, 1)
         try:
@@ -91,8 +91,9 @@ def test_a_run_that_has_undone_steps_is_retried_only_by_force():
     bank = Bank(code, refused=[2])
     assert '"run pay #3" may have undone' in bank.retry()
     assert "web client" in bank.retry(force=True)
-    bank.kit.retry("t/w", "x", force=True)
-    assert bank.asked == [1, 2, -1, 2]
+    with pytest.raises(ValueError, match="has refused"):
+        bank.kit.retry("t/w", "x", force=True)
+    assert bank.asked == [1, 2, -1]
 
 
 def test_a_retried_run_gets_its_signals_again_and_its_whole_time():
@@ -106,7 +107,7 @@ def test_a_retried_run_gets_its_signals_again_and_its_whole_time():
     bank = Bank(code, refused=[2])
     bank.kit.send_all("t/w", "x", Note("a"), Note("b"))
     bank.kit.advance(2 * DAY)
-    bank.retry(step="run pay")
+    bank.retry(step="run pay", accept_key_change=True)
     bank.kit.advance(DAY)
     assert bank.state().history.end.step == "timeout"
     bank.retry()

@@ -130,7 +130,7 @@ def test_a_fix_of_the_failed_arguments_wins_over_the_old_code_and_keeps_the_key(
 @pytest.mark.parametrize("step", [None, "run find"])
 @pytest.mark.parametrize("new", ["find pay:card@deposit pay:rest", "find create pay:card@deposit", ["find", ("create", "pay:card")]])
 def test_a_step_keeps_its_key_under_a_new_name_and_in_a_new_branch(new, step):
-    assert Shop("find pay:card").retry(new, step=step)["card"] == 2
+    assert Shop("find pay:card").retry(new, step=step, accept_key_change=bool(step))["card"] == 2
 
 
 @pytest.mark.parametrize("new_key", [False, True])
@@ -149,7 +149,7 @@ def test_a_step_that_may_be_the_attempted_one_needs_a_new_key(old, new, step, ca
     with pytest.raises(ValueError, match="has refused"):
         shop.retry(f"find {new}", step=step)
     assert "may be that step with another idempotency key" in caplog.text
-    shop.kit.retry("t/w", "x", step=step, new_key=True)
+    shop.kit.retry("t/w", "x", step=step, new_key=True, accept_key_change=bool(step))
     assert shop.state() == "done"
 
 
@@ -199,6 +199,6 @@ def test_a_new_step_does_not_repeat_a_passed_one_by_changing_its_time():
 
 @pytest.mark.parametrize(("earlier", "outcome"), [([], "it gets another key"), (["pay:card"], "it takes the earlier code")])
 def test_a_retry_says_if_it_finds_no_way_to_an_attempted_step(earlier, outcome, caplog):
-    Shop("pay:card").retry([lambda rows: "pay:card" if type(rows) is list else ""], *earlier)
+    Shop("pay:card").retry([lambda rows: "pay:card" if type(rows) is list else ""], *earlier, accept_key_change=True)
     assert 'no way through the changed code to "run pay"' in caplog.text
     assert outcome in caplog.text

@@ -40,7 +40,7 @@ class Shop:
 
     def retry(self, *version):
         self.kit.deploy(self.app(*version))
-        self.kit.retry("t/w", "x")
+        self.kit.retry("t/w", "x", accept_key_change=True)
 
 
 @pytest.mark.parametrize("fixed", ["a new bad b", "a b bad", "a b", "a good b"])

@@ -13,7 +13,7 @@ import statefun_kafka as sf
 from statefun_kafka._app.messages import CALL, ID, REPLY_TO, SENT
 from statefun_kafka._wire.protobuf import address, function_head, header, read_headers
 from statefun_kafka.testing._answer import read_answer, read_value, write_call
-from statefun_kafka.workflow import Cancel, Cancelled, Failed, Failure, Retry, Workflow
+from statefun_kafka.workflow import Cancel, Cancelled, Failed, Failure, Restart, Retry, Workflow
 from statefun_kafka.workflow._address import cache
 from statefun_kafka.workflow._format import paging
 from statefun_kafka.workflow._format.journal import Wake
@@ -168,7 +168,8 @@ def test_calls_cut_at_random_give_what_one_straight_run_gives(seed, monkeypatch)
         others.append(stamped(*chance.choice(possible or [lambda: (b"", app._encode(Cancel()))])()))
         if ended:
             asked = [each.name for each in single.end()[b"history"].steps if each.asks() and each.done]
-            retry = Retry(chance.choice(["", *asked[:1], *asked[-1:]]), new_key=chance.random() < 0.5, force=True)
+            retry = Retry(chance.choice(["", *asked[:1], *asked[-1:]]), new_key=chance.random() < 0.5, force=True, accept_key_change=True)
+            retry = retry if retries == 2 else Restart(force=True)
             message, retries = (b"", app._encode(retry)), retries - 1
         elif messages and (not possible or chance.random() < 0.15):
             message = b"", app._encode(chance.choices([Cancel(), Wake(lost="*"), Note(str(len(messages)))], [1, 1, 8])[0])
@@ -177,7 +178,7 @@ def test_calls_cut_at_random_give_what_one_straight_run_gives(seed, monkeypatch)
         messages.append(stamped(*message))
         cache.runs.clear()
         possible += what_can_follow(chance, app, single.call(app, messages[-1:]))
-    assert single.end()[b"history"].epoch == 2 - retries
+    assert retries or single.end()[b"history"].anew
 
     straight, cut = Address(), Address()
     straight.call(app, messages)  # which replays only for a Retry

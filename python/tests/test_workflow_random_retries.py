@@ -1,4 +1,4 @@
-"""Random sagas fail in changing places, and are retried by force, against a service that remembers its idempotency keys.
+"""Random sagas fail in changing places, and are retried or restarted, against a service that remembers its idempotency keys.
 
 STATEFUN_TEST_SEEDS sets the number of seeds.
 """
@@ -7,6 +7,7 @@ import itertools
 import os
 import random
 from contextlib import suppress
+from contextvars import ContextVar
 from datetime import timedelta
 
 import pytest
@@ -17,6 +18,7 @@ from statefun_kafka.workflow import Cancel, Cancelled, Failed, Failure, Workflow
 from statefun_kafka.workflow._format.keys import key_of
 
 HOUR = timedelta(hours=1)
+HELD = ContextVar("the towns that the code believes to be booked")
 WAYS = ["run", "run", "request", "call", "child"]
 
 
@@ -92,6 +94,13 @@ def application(tree, service):
     steps = {action: declare(action) for action in ("book", "give_back")}
 
     async def ask(wf, way, action, what):
+        held = HELD.get()
+        held.discard(what.split()[0])
+        await request(wf, way, action, what)
+        if action == "book":
+            held.add(what)
+
+    async def request(wf, way, action, what):
         if way == "run":
             await wf.run(steps[action], what)
         elif way == "call":
@@ -141,7 +150,9 @@ def application(tree, service):
 
     @app.workflow("w", keep_steps=True)
     async def code(wf: Workflow, start: int) -> None:
+        HELD.set(held := set())
         await play(wf, tree, [], False)
+        wf.publish("held", " ".join(sorted(held)))
 
     return app
 
@@ -165,7 +176,11 @@ def retry(kit, service, chance):
     step = chance.choice([None, *steps[:1], *chance.sample(steps, min(len(steps), 2))])
     if new_key := step is not None and chance.random() < 0.5:
         service.allow_again(key_of(history, step))
-    kit.retry("t/w", "x", force=True, step=step and step.name, new_key=new_key)
+    try:
+        kit.retry("t/w", "x", force=True, step=step and step.name, new_key=new_key, accept_key_change=True)
+    except ValueError:
+        service.given_back.clear()
+        kit.restart("t/w", "x", force=True)
 
 
 def faults_of(seed, kit_of=None):
@@ -181,9 +196,11 @@ def faults_of(seed, kit_of=None):
         else:
             kit.send("t/w", "x", 1)
         run_to_the_end(kit, service, chance)
+        for record in kit.published("held"):
+            service.faults += [f"the run is done, and {each} is not booked" for each in {*record.value.split()} - service.booked]
     return service.faults
 
 
-@pytest.mark.parametrize("seed", range(int(os.environ.get("STATEFUN_TEST_SEEDS", "20"))))
+@pytest.mark.parametrize("seed", [1275, *range(int(os.environ.get("STATEFUN_TEST_SEEDS", "40")))])
 def test_each_key_names_one_request_which_is_carried_out_when_it_has_to_be(seed):
     assert faults_of(seed) == []

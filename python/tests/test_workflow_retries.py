@@ -36,23 +36,6 @@ def test_the_steps_of_branches_keep_their_keys_although_a_retry_changes_their_or
     assert has_a_key_for_each_amount(bank)
 
 
-def test_no_step_gets_the_key_of_one_that_has_undone_something():
-    async def code(wf, pay):
-        try:
-            return [await wf.run(pay, n) for n in (1, 2, 3)]
-        except Failed:
-            await wf.run(pay, -1)
-            raise
-        finally:
-            await wf.run(pay, 9)
-
-    bank = Bank(code, refused=[2])
-    bank.refused.clear()
-    bank.kit.retry("t/w", "x", force=True)
-    assert bank.asked == [1, 2, -1, 9, 2, 3, 9]
-    assert has_a_key_for_each_amount(bank)
-
-
 def test_a_step_of_a_branch_can_get_a_new_key():
     async def code(wf, pay):
         async def one(n):

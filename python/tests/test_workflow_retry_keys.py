@@ -1,4 +1,4 @@
-"""A retry promises only the keys that its preview has placed. With numbered versions, it goes on without them only if asked to."""
+"""A retry promises only the keys that its preview has placed. It goes on without them only if asked to."""
 
 import json
 
@@ -30,32 +30,26 @@ def preview(shop, fix, **options):
 
 
 UNPLACED = [[parses("pay:card@deposit")], [parses("pay:card")], "pay:fee pay:card2", "pay:fee pay:card2@deposit", "create"]
+UNPLACED += ["create pay:card2 find"]
 
 
+@pytest.mark.parametrize("shop_of", [Shop, NumberedShop])
 @pytest.mark.parametrize("fix", UNPLACED)
-def test_with_numbers_a_key_that_may_change_has_to_be_accepted(fix, caplog):
-    shop = NumberedShop("pay:card")
+def test_a_key_that_may_change_has_to_be_accepted(fix, shop_of, caplog):
+    shop = shop_of("pay:card")
     assert preview(shop, fix) == {"keysMayChange": ["run pay"], "needsAcceptance": True}
     with pytest.raises(ValueError, match="has refused"):
         shop.kit.retry("t/w", "x")
-    assert '"run pay" was attempted, and may get another idempotency key' in caplog.text
+    assert '"run pay" was attempted, and gets another idempotency key' in caplog.text
     assert preview(shop, fix, accept_key_change=True) == {"keysMayChange": ["run pay"]}
     assert preview(shop, fix, new_key=True) == {}
     shop.kit.retry("t/w", "x", accept_key_change=True)
     assert shop.state() == "done"
 
 
-@pytest.mark.parametrize("fix", UNPLACED)
-def test_without_numbers_the_preview_names_the_step_and_the_retry_goes_on(fix):
-    shop = Shop("pay:card")
-    assert preview(shop, fix) == {"keysMayChange": ["run pay"]}
-    shop.kit.retry("t/w", "x")
-    assert shop.state() == "done"
-
-
 @pytest.mark.parametrize(
     "fix",
-    ["pay:card", "pay:card2", "create pay:card2 find", "pay:fee pay:card@deposit", ["pay:card", parses("pay:rest")]]
+    ["pay:card", "pay:card2", "pay:fee pay:card@deposit", ["pay:card", parses("pay:rest")]]
     + [[lambda rows, check=CHECKS[name]: "pay:card@deposit" if check(rows) else ""] for name in ("false", "sum", "several", "unpacks")],
 )
 def test_a_placed_step_keeps_its_key(fix):

@@ -19,13 +19,17 @@ from journals.workflows import app_of
 TESTS = Path(__file__).parent
 
 
+# The stories in which a release has retried a run past a compensation. Their later calls show that such a run goes on.
+FORCED = {"cancels", "compensation", "compensation-format-1", "spent", "upgrade-format-1"}
+
+
 def without_spent_keys(line: story.Line, recorded: list[story.Line]) -> story.Line:
-    """A retry that forgets compensations notes their keys at the end of the journal, and raises its format."""
+    """A retry that forgets steps notes their keys at the end of the journal, and raises its format."""
     text, has_keys, _ = line.text.partition(',"spent":')
-    if not has_keys:
+    if not has_keys or line in recorded:
         return line
     (old,) = (each.text for each in recorded if each.words == line.words)
-    text = text.replace('{"format":4,', '{"format":2,') + "}"
+    text = text.replace('{"format":4,', old[: len('{"format":4,')]) + "}"
     return line._replace(text=text if '"rules":' in old else text.replace(',"rules":2', ""))
 
 
@@ -33,11 +37,13 @@ def replay(name: str, server: story.Server, calls: list[tuple[story.Call, story.
     for call, states in calls:
         if call.release == story.reference_of(name):
             answer = story.ask(server, states, call.messages)
+            if name in FORCED and call.messages[-1].words[2] == "statefun.workflow/Retry":
+                assert not [each for each in answer if each.words[0] != "send"], f"a retry past a compensation: {call.comment}"
+                continue
             if call.release == story.REFERENCE:  # which marks neither its new runs nor its refusals
                 answer = [each._replace(text=each.text.replace(',"suspends":true', "")) for each in answer]
                 answer = [each._replace(words=tuple(word for word in each.words if "workflow/refused=" not in word)) for each in answer]
-                answer = [without_spent_keys(each, call.answer) for each in answer]
-            assert answer == call.answer, f"another answer to: {call.comment}"
+            assert [without_spent_keys(each, call.answer) for each in answer] == call.answer, f"another answer to: {call.comment}"
 
 
 @pytest.mark.usefixtures("each_call_replays")
@@ -80,7 +86,7 @@ def test_a_retry_from_each_step_repeats_the_recorded_effects() -> None:
 
 def stored_values() -> Iterator[tuple[str, Any]]:
     """The JSON of the states and messages in all stories, each with the name of its class."""
-    for line in (line for name in story.NAMES for call in story.read(name) for line in call.messages + call.answer):
+    for line in (line for name in [*story.NAMES, "shared/saga"] for call in story.read(name) for line in call.messages + call.answer):
         match line.words:
             case "state", _, "statefun.workflow/Page":
                 yield from (("Entry", json.loads(each)) for each in line.text.split("%0A")[:-1] if each.startswith('{"name":'))

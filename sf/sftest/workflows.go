@@ -134,9 +134,9 @@ type RetryOptions struct {
 	From string
 	// NewKey gives that step another idempotency key.
 	NewKey bool
-	// Force also retries a run that has undone steps.
+	// Force also retries a run that has failed and got a Cancel. For one that has undone steps, see [Kit.Restart].
 	Force bool
-	// AcceptKeyChange also retries a run whose changed code may give an attempted step another key.
+	// AcceptKeyChange also retries a run in which an attempted step may get another request, and so another key.
 	AcceptKeyChange bool
 }
 
@@ -157,11 +157,24 @@ func (k *Kit) RetryWith(name, id string, options RetryOptions) error {
 	k.must(json.Unmarshal(k.ask(wire.Previewer, run, wire.RetryType, retry).Bytes(), &preview))
 	switch {
 	case preview.NeedsAcceptance:
-		return fmt.Errorf("%sthe code has changed, so %q may get another idempotency key: set AcceptKeyChange", wire.ReasonNotRetried, preview.KeysMayChange)
+		return fmt.Errorf("%s%q may get another idempotency key: set AcceptKeyChange", wire.ReasonNotRetried, preview.KeysMayChange)
 	case preview.Refusal != "":
 		return errors.New(wire.ReasonNotRetried + preview.Refusal)
 	}
 	k.command(run, wire.RetryType, retry)
+	return nil
+}
+
+// Restart begins a failed or cancelled run anew, as the command workflows restart does. The error says
+// why the workflow refuses that. To force it, [Kit.Send] a workflow.Restart.
+func (k *Kit) Restart(name, id string) error {
+	k.t.Helper()
+	from := protocol.Address{Type: protocol.TypeName{Namespace: "statefun.http", Name: "sftest"}, ID: id} // Only such a sender gets an answer.
+	answer, err := statefun.AnswerType.From(k.ask(from, k.workflow(name).Name.At(id), wire.RestartType, []byte("{}")))
+	k.must(err)
+	if answer.Status >= 400 {
+		return runs.ReadFailure(answer.JSON)
+	}
 	return nil
 }
 

@@ -167,6 +167,15 @@ func (c Client[In, Out]) CancelAgain(ctx context.Context, id, key string) error 
 	return err
 }
 
+// Restart returns when a failed or cancelled run has begun anew: see [Restart]. Any other run refuses it
+// with status 409. The key is that of [sf.CallOptions], and may be empty.
+func (c Client[In, Out]) Restart(ctx context.Context, id, key string) error {
+	e := c.exchange(id, wire.PurposeOther, wire.RestartType)
+	e.Key = key
+	_, err := ask(ctx, e)
+	return err
+}
+
 // Status says where a run stands. If the workflow has [ReadStatus], this writes nothing, and also works
 // while the functions are down or the run has a bug. Otherwise it is a message to the run.
 func (c Client[In, Out]) Status(ctx context.Context, id string) (status Status, err error) {

@@ -73,6 +73,7 @@ func (d *declaration) FindCode() {
 		}
 	}
 	d.Take(run, "a workflow", cancelType, nil)
+	d.Take(run, "a workflow", reflect.TypeFor[Restart](), nil)
 	d.Take(run, "a workflow", statusType, statusType)
 }
 

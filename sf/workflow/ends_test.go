@@ -144,18 +144,24 @@ func (b *Booker) Run(ctx *workflow.Context, _ Go) error {
 type Journey struct {
 	Booker   workflow.Child[Booker, Go, workflow.Done]
 	GiveBack workflow.Step[string, string] `step:"give-back"`
+	IsFinal  bool                          `state:"-"` // It undoes nothing.
 }
 
 func (j *Journey) Run(ctx *workflow.Context, g Go) error {
-	ctx.Undo(j.Booker, func(ctx *workflow.Context) error { _, err := j.GiveBack.Run(ctx, "give back"); return err })
+	if !j.IsFinal {
+		ctx.Undo(j.Booker, func(ctx *workflow.Context) error { _, err := j.GiveBack.Run(ctx, "give back"); return err })
+	}
 	_, err := j.Booker.Run(ctx, ctx.ID(), g)
 	return err
 }
 
 func TestTheUndoOfAParentWaitsForTheAttemptOfItsChild(t *testing.T) {
 	l := newLab(t, saga)
-	l.Deploy(sf.New("lab", sf.Options{BacklogOrder: sf.ByArrival}, workflow.Func("flow", Journey{GiveBack: workflow.Do(l.work)}, sf.In[Go]{Topic: "starts"}),
-		workflow.Func("booker", Booker{workflow.Do(l.work)})))
+	deploy := func(isFinal bool) {
+		l.Deploy(sf.New("lab", sf.Options{BacklogOrder: sf.ByArrival}, workflow.Func("booker", Booker{workflow.Do(l.work)}),
+			workflow.Func("flow", Journey{GiveBack: workflow.Do(l.work), IsFinal: isFinal}, sf.In[Go]{Topic: "starts"})))
+	}
+	deploy(false)
 	release := l.Hold("book")
 	l.start()
 	l.Cancel("flow", "a")
@@ -164,13 +170,15 @@ func TestTheUndoOfAParentWaitsForTheAttemptOfItsChild(t *testing.T) {
 
 	// The same holds for a child that has gone on with its retried parent.
 	l.did, l.keys, l.down["book"] = nil, map[string][]string{}, errDeclined
+	deploy(true)
 	l.Produce("starts", "b", Go{})
+	deploy(false)
 	clear(l.down)
 	release = l.Hold("book")
-	equal(t, l.RetryWith("flow", "b", sftest.RetryOptions{Force: true}), nil)
+	equal(t, l.Retry("flow", "b"), nil)
 	l.Cancel("flow", "b")
 	release()
-	equal(t, l.did, []string{"book", "give back", "book", "give back"})
+	equal(t, l.did, []string{"book", "book", "give back"})
 }
 
 // A countingTest counts the lines of the log that have a text.

@@ -18,6 +18,17 @@ type Cancel struct {
 // TypeName implements [sf.Named].
 func (Cancel) TypeName() string { return wire.CancelType }
 
+// Restart is the message that begins a failed or cancelled run anew from its start, as the command
+// workflows restart does. All steps get new idempotency keys, and its children run again. [Web] does not
+// open it: for [Client.Restart], add sf.Web[workflow.Restart].
+type Restart struct {
+	// Force also restarts a run whose compensation has failed, or that has failed and got a Cancel.
+	Force bool `json:"force,omitzero"`
+}
+
+// TypeName implements [sf.Named].
+func (Restart) TypeName() string { return wire.RestartType }
+
 // Status says where a run stands. As a message, the empty Status asks for that, as with
 // sf.Ask[Order, workflow.Status, workflow.Status].
 type Status struct {

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -28,15 +30,77 @@ func TestARetryKeepsKeysAndTheResultsOfOtherSteps(t *testing.T) {
 	expectError(t, l.Retry("flow", "a"), "no failed run is kept")
 }
 
-func TestOnlyForceRetriesARunThatHasUndone(t *testing.T) {
+func TestARunThatHasUndoneIsRestartedAndNotRetried(t *testing.T) {
 	l := newLab(t, saga)
 	l.start()
 	l.Advance(time.Hour)
-	expectError(t, l.Retry("flow", "a"), "takes force")
+	for _, options := range []sftest.RetryOptions{{}, {Force: true, From: "run work", AcceptKeyChange: true}} {
+		expectError(t, l.RetryWith("flow", "a", options), "use workflows restart")
+	}
 	l.Produce("notes", "a", Note{"late"})
-	l.retry(sftest.RetryOptions{Force: true})
-	l.expect("done", "charge,refund")
+	equal(t, l.Restart("flow", "a"), nil)
+	l.expect("done", "charge,refund,charge")
+	l.expectKeys(map[string]int{"charge": 2})
 	l.expectResult("late")
+	expectError(t, l.Restart("flow", "a"), "no failed run is kept")
+}
+
+func TestAFailedCompensationIsRetriedWithItsCancelBeforeARestart(t *testing.T) {
+	l := newLab(t, func(f *Flow, ctx *workflow.Context) (string, error) {
+		ctx.Undo(nil, func(ctx *workflow.Context) error { return f.do(ctx, "apologize", "") })
+		return saga(f, ctx)
+	})
+	l.down["refund"] = errDeclined
+	l.start()
+	l.Cancel("flow", "a")
+	clear(l.down)
+	expectError(t, l.Restart("flow", "a"), "a Cancel has come")
+	l.retry(sftest.RetryOptions{Force: true})
+	l.expect("cancelled", "charge,refund,apologize,refund,apologize")
+	l.expectKeys(map[string]int{"refund": 1, "apologize": 1})
+}
+
+func TestARestartWaitsForAFailedCompensation(t *testing.T) {
+	l := newLab(t, saga)
+	l.down["refund"] = errDeclined
+	l.start()
+	l.Advance(time.Hour)
+	expectError(t, l.Restart("flow", "a"), "has not succeeded")
+}
+
+func TestARestartRunsAChildAgainOnce(t *testing.T) {
+	l := newLab(t, func(f *Flow, ctx *workflow.Context) (string, error) {
+		for range 2 {
+			if _, err := f.Part.Run(ctx, "1", Go{"room"}); err != nil {
+				return "", err
+			}
+		}
+		return "", f.do(ctx, "ship", "")
+	})
+	l.down["ship"] = errDeclined
+	l.start()
+	l.Advance(time.Hour)
+	clear(l.down)
+	equal(t, l.Restart("flow", "a"), nil)
+	l.Advance(time.Hour)
+	l.expect("done", "room,ship,room,ship")
+	l.expectKeys(map[string]int{"room": 2, "ship": 2})
+}
+
+func TestAStepBehindAFailureThatIsAwaitedLateIsNoCompensation(t *testing.T) {
+	l := newLab(t, func(f *Flow, ctx *workflow.Context) (string, error) {
+		booking := f.Work.Start(ctx, "book")
+		if _, err := sequence("pack", "charge")(f, ctx); err != nil {
+			return "", err
+		}
+		return booking.Get(ctx)
+	})
+	l.down["book"] = errDeclined
+	l.start()
+	clear(l.down)
+	l.retry(sftest.RetryOptions{})
+	l.expectResult("book")
+	l.expectKeys(map[string]int{"book": 1, "pack": 1, "charge": 1})
 }
 
 func sequence(values ...string) script {
@@ -69,41 +133,11 @@ func TestAStepOnAnotherWayGetsNoKeyOfTheStepThatHadItsPlace(t *testing.T) {
 	l.down["end"], way = errDeclined, "a b end"
 	l.start()
 	for _, way = range []string{"c a end", "b c d a end"} {
-		l.retry(sftest.RetryOptions{From: "run export"})
+		expectError(t, l.RetryWith("flow", "a", sftest.RetryOptions{From: "run export"}), "AcceptKeyChange")
+		l.retry(sftest.RetryOptions{From: "run export", AcceptKeyChange: true})
 	}
 	l.expect("failed", "a,b,end,c,a,end,b,c,d,a,end")
 	l.expectKeys(map[string]int{"a": 1, "b": 1, "c": 1, "d": 1, "end": 1})
-}
-
-func TestACompensationGetsANewKeyOnlyIfItsStepMayActAnew(t *testing.T) {
-	l := newLab(t, func(f *Flow, ctx *workflow.Context) (_ string, err error) {
-		for _, town := range []string{"Rome", "Venice", "Milan"} {
-			if err := f.do(ctx, town, "give back "+town); err != nil {
-				return "", err
-			}
-		}
-		return "", nil
-	})
-	l.down["Venice"] = errDeclined
-	l.start()
-	l.down = map[string]error{"Milan": errDeclined}
-	l.retry(sftest.RetryOptions{Force: true, NewKey: true})
-	l.retry(sftest.RetryOptions{Force: true})
-	l.expectKeys(map[string]int{"Rome": 1, "give back Rome": 1, "Venice": 2, "give back Venice": 2, "Milan": 1, "give back Milan": 2})
-}
-
-// The bank remembers that the first refund has found nothing to give back.
-func TestAChargeThatSucceedsInARetryIsRefundedUnderANewKey(t *testing.T) {
-	l := newLab(t, saga)
-	l.down["charge"] = errDeclined
-	l.start()
-	clear(l.down)
-	for range 2 {
-		l.retry(sftest.RetryOptions{Force: true})
-		l.Advance(time.Hour)
-	}
-	l.expect("failed", "charge,refund,charge,refund,refund")
-	l.expectKeys(map[string]int{"charge": 1, "refund": 2})
 }
 
 func TestAFailedChildGoesOnWithItsRetriedParent(t *testing.T) {
@@ -219,8 +253,14 @@ func disturb(l *lab, seed uint64) {
 		case 5, 6, 7:
 			delete(l.down, strconv.Itoa(r.IntN(20)))
 			from := []string{"", "", "run work", "run work #2"}[r.IntN(4)]
-			if err := l.RetryWith("flow", "a", sftest.RetryOptions{Force: true, From: from}); err != nil && strings.Contains(err.Error(), "the code") {
+			switch err := fmt.Sprint(l.RetryWith("flow", "a", sftest.RetryOptions{Force: true, From: from, AcceptKeyChange: true})); {
+			case strings.Contains(err, "the code"):
 				l.t.Fatal(err)
+			case strings.Contains(err, "use workflows restart"):
+				release()
+				// The lab then fails the test if one of these keys comes again.
+				l.keys = map[string][]string{"an earlier run": slices.Concat(slices.Collect(maps.Values(l.keys))...)}
+				l.Send("flow", "a", workflow.Restart{Force: true})
 			}
 		case 8, 9:
 			l.Produce("notes", "a", Note{})

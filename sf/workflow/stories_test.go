@@ -281,6 +281,8 @@ var ownWays = map[*regexp.Regexp]string{
 	// The key of a compensation has a digest of the step that it undoes.
 	regexp.MustCompile(`"except [0-9a-f]+ `): `"except `,
 	regexp.MustCompile(`wf-\w+(","attempt":1,"tag":"[\w.]+","arguments":(?:{"what":)?"refund"}?},"key":")wf-\w+`): "$1",
+	// A failed compensation names what it was to undo.
+	regexp.MustCompile(`; this was to undo: it was cancelled| \(it was also cancelled\)`): "",
 	// The history of a child says that it was one, because a child in Go waits for its attempts.
 	regexp.MustCompile(`"waiting":" ",|,"waiting":" "`): "",
 	// A step that has failed after a Cancel says so, and the end names the step whose error the code has returned.

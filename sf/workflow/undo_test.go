@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/sf/sftest"
 	"github.com/statefun-kafka/statefun-kafka/sf/workflow"
 )
 
@@ -21,21 +20,8 @@ func TestAnUndoThatIsNotFollowedByItsStepIsABug(t *testing.T) {
 				next(f, ctx)
 				return "", nil
 			})
-			expectError(t, l.Try(l.start), "the Undo for work is not followed by that step", "(workflow/undo_test.go:20 ")
+			expectError(t, l.Try(l.start), "the Undo for work is not followed by that step", "(workflow/undo_test.go:19 ")
 			l.expect("running", "charge")
 		})
 	}
-}
-
-func TestACleanUpKeepsItsKeyWhenARetryRepeatsTheStepAfterIt(t *testing.T) {
-	l := newLab(t, func(f *Flow, ctx *workflow.Context) (string, error) {
-		ctx.Undo(nil, func(ctx *workflow.Context) error { return f.do(ctx, "apologize", "") })
-		return "", f.do(ctx, "charge", "refund")
-	})
-	l.down["charge"] = errDeclined
-	l.start()
-	if err := l.RetryWith("flow", "a", sftest.RetryOptions{Force: true}); err != nil {
-		t.Fatal(err)
-	}
-	l.expectKeys(map[string]int{"charge": 1, "refund": 2, "apologize": 1})
 }

@@ -35,13 +35,15 @@ func TestARetryRepeatsWhatItHasAnnounced(t *testing.T) {
 
 	r.retry("a", 0)
 	for _, step := range shown.Steps {
-		r.retry("a", 0, "--from", step.Name)
+		r.retry("a", 0, "--from", step.Name, "--accept-key-change")
 	}
 	r.retry("a", 1, "--new-key")
 	r.await("undone", workflow.Failed)
 	r.expect(0, new(any), "state", "get", "repairs/repair/undone", "history_2")
 	r.expect(6, new(any), "workflows", "retry", "repairs/repair/undone", "--yes")
-	r.retry("undone", 0, "--force", "--from", "run reserve")
+	r.expect(6, new(any), "workflows", "retry", "repairs/repair/undone", "--yes", "--force", "--from", "run reserve")
+	r.expect(0, new(any), "workflows", "restart", "repairs/repair/undone", "--yes", "--timeout", "1m")
+	r.await("undone", workflow.Failed)
 
 	if err := os.WriteFile(filepath.Join(r.steps, "repaired"), nil, 0o600); err != nil {
 		t.Fatal(err)

@@ -26,6 +26,8 @@ var runActions = map[string]struct {
 }{
 	"retry-run": {"Retry the run", (*runChange).planRetry,
 		"the Retry is committed. If the run does not begin again and no message waits, the function has refused it and logged why"},
+	"restart-run": {"Restart the run", (*runChange).planRestart,
+		"the Restart is committed. If no new run begins and no message waits, the function has refused it and logged why"},
 	"cancel-run": {"Cancel the run", (*runChange).planCancel, "the Cancel is committed. This page shows when and how the run ends"},
 	"signal-run": {"Send a signal", (*runChange).planSignal,
 		"the signal is committed. If the workflow cannot read it, this page shows why, and offers to skip it"},
@@ -145,29 +147,40 @@ var retryRefusals = map[workflow.RetryObstacle]string{
 	workflow.EndedAsDone:  "This run is done.",
 }
 
-// planRetry makes the checks of the SDK, whose refusal would only be in the function's log.
-func (c *runChange) planRetry() error {
-	if err := c.checkNoneWaits(workflow.RetryType); err != nil {
-		return err
+// readHistory makes the checks of the SDK, whose refusal would only be in the function's log. A later run
+// of a queue may have overtaken the one that it returns.
+func (c *runChange) readHistory() (history *workflow.Journal, isOvertaken bool, err error) {
+	if err := cmp.Or(c.checkNoneWaits(workflow.RetryType), c.checkNoneWaits(workflow.RestartType)); err != nil {
+		return nil, false, err
 	}
 	reader, name := c.reader(), c.Form.Get("run")
 	reader.HeadsOnly = true
 	heads, err := reader.Read()
 	if err != nil {
-		return err
+		return nil, false, err
 	}
-	obstacle := heads.ObstacleToRetry(name)
-	if why := retryRefusals[obstacle]; why != "" {
-		return refused(why)
+	switch obstacle := heads.ObstacleToRetry(name); {
+	case retryRefusals[obstacle] != "":
+		return nil, false, refused(retryRefusals[obstacle])
+	case obstacle == workflow.GotCancel && !c.Form.Has("force"):
+		return nil, false, refused("A Cancel has come for this run. To run it again all the same, choose Force.")
 	}
 	reader.HeadsOnly, reader.Past = false, true
 	past, err := reader.Read()
 	if err != nil {
-		return err
+		return nil, false, err
 	}
-	history := past.HistoryOf(name)
+	history = past.HistoryOf(name)
 	if history == nil || history.End != heads.HistoryOf(name).End {
-		return refused("The run has just changed.")
+		return nil, false, refused("The run has just changed.")
+	}
+	return history, heads.Earlier() != nil || history != past.History, nil
+}
+
+func (c *runChange) planRetry() error {
+	history, isOvertaken, err := c.readHistory()
+	if err != nil {
+		return err
 	}
 	for i := max(len(history.Steps)-stepRows, 0); i < len(history.Steps); i++ {
 		c.Choices = append(c.Choices, history.Steps[i].Name)
@@ -178,24 +191,35 @@ func (c *runChange) planRetry() error {
 	switch {
 	case plan == nil:
 		return refused("The run has no step of this name.")
-	case obstacle == workflow.GotCancel && !retry.Force:
-		return refused("A Cancel has come for this run. To run it again all the same, choose Force.")
 	case retry.NewKey && !plan.HasKey():
 		return refused("The retry begins at no step that has an idempotency key. Name such a step.")
-	case len(plan.Undone) > 0 && !retry.Force:
+	case plan.ForgetsCompensations():
 		return refused("The run may have undone steps, by " + stepNames(plan.Undone) +
-			", and would go on as if it had not. Name the first undone step, and choose Force.")
+			", and would go on as if it had not. To do all its work again with new keys, go back and press Restart.")
 	}
 	c.afterDryRun = func(done *control.Committed) error {
 		preview := workflow.PreviewOrUnknown(done.Retry)
 		if preview.NeedsAcceptance {
-			return refused("The changed code may give another idempotency key to " + stepNames(preview.KeysMayChange) +
-				", which was attempted. If that work may be done twice, or the step has kept its name and place, choose Accept.")
+			return refused("The retry may give another idempotency key to " + stepNames(preview.KeysMayChange) +
+				", which was attempted. If that work may be done twice, choose Accept.")
 		}
-		c.Preview = "retry " + c.address() + " " + plan.Describe(preview, retry.NewKey, heads.Earlier() != nil || history != past.History, stepNames)
+		c.Preview = "retry " + c.address() + " " + plan.Describe(preview, retry.NewKey, isOvertaken, stepNames)
 		return nil
 	}
 	return c.setMessage(history, workflow.RetryType, retry)
+}
+
+func (c *runChange) planRestart() error {
+	history, _, err := c.readHistory()
+	if err != nil {
+		return err
+	}
+	plan, restart := history.PlanRestart(), workflow.Restart{Run: history.Run, Epoch: history.Epoch, Force: c.Form.Has("force")}
+	if len(plan.NotUndone) > 0 && !restart.Force {
+		return refused(stepNames(plan.NotUndone) + " has not succeeded, so what it undoes may be done twice. Retry that step first, or choose Force.")
+	}
+	c.Preview = "restart " + c.address() + " " + plan.Describe(stepNames)
+	return c.setMessage(history, workflow.RestartType, restart)
 }
 
 func stepNames(names []string) string {
@@ -277,7 +301,7 @@ func (c *runChange) planSignal() error {
 			c.Form.Set("value", "{}")
 		}
 		return nil
-	case typename == workflow.CancelType, typename == workflow.RetryType:
+	case typename == workflow.CancelType, typename == workflow.RetryType, typename == workflow.RestartType:
 		return refused("This message is no signal. It has its own button on the page of the run.")
 	case start != nil && start.Type == typename:
 		return refused("A message of this type starts a run, so it is no signal.")

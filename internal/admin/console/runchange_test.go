@@ -57,7 +57,10 @@ func TestChangesOfRunsAreRefusedAsByTheCommands(t *testing.T) {
 			{"retry-run&id=none", "has no run", ""},
 			{"retry-run&id=asked", "Retry waits", ""},
 			{"retry-run&id=failed&from=other", "no step of this name", ""},
-			{"retry-run&id=undone", "by run refund", "force"},
+			{"retry-run&id=undone&force", "by run refund", ""},
+			{"restart-run&id=waiting", "is under way", ""},
+			{"restart-run&id=asked", "Retry waits", ""},
+			{"restart-run&id=cancelled-too", "A Cancel has come", "force"},
 			{"retry-run&id=cancelled-too", "A Cancel has come", "force"},
 			{"retry-run&id=cancelled-too&force&new-key", "no step that has an idempotency key", ""},
 			{"cancel-run&id=failed", "no longer under way", ""},
@@ -98,7 +101,7 @@ func TestAConfirmationHoldsOnlyForTheRunOfItsPreview(t *testing.T) {
 func TestAConfirmationThatIsSentAgainRepeatsNoMessage(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		const signal = "signal-run&id=waiting&type=shop/Paid"
-		for _, query := range []string{signal, "cancel-run&id=waiting&force=on", "retry-run&id=failed"} {
+		for _, query := range []string{signal, "cancel-run&id=waiting&force=on", "retry-run&id=failed", "restart-run&id=failed"} {
 			app, v := orders(t)
 			page := v.preview(t, query)
 			filled, _ := url.ParseQuery("action=" + query)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"path"
 	"slices"
 	"time"
 
@@ -46,17 +47,18 @@ type retriedRun struct {
 	Transaction string         `json:"transaction,omitempty"`
 
 	Preview *workflow.RetryPreview `json:"preview,omitempty"`
+	Restart *workflow.RestartPlan  `json:"restart,omitempty"` // in the place of Plan and Preview
 
-	at      protocol.Address
-	first   string // see Journal.FirstRun
-	message workflow.Retry
-	send    client.Change
-	code    int // the exit code, if this is the only run
+	at    protocol.Address
+	first string // see Journal.FirstRun
+	epoch int    // of its history
+	send  client.Change
+	code  int // the exit code, if this is the only run
 
 	dryRunErr error
 }
 
-// retrying is one run of the command workflows retry.
+// retrying is one run of the command workflows retry, or workflows restart.
 type retrying struct {
 	*session
 	change        changeFlags
@@ -66,6 +68,7 @@ type retrying struct {
 	timeout       time.Duration
 	runs          []*retriedRun
 
+	restarts        bool
 	acceptKeyChange bool
 	unanswered      time.Duration // spent on previews that have not come
 }
@@ -81,11 +84,10 @@ func NewWorkflowsRetry(p *cli.Program) *cobra.Command {
 steps are forgotten. The command first says which steps will repeat. With its old idempotency key, a service that has done the work
 need not do it twice. Records that are published again are new records.
 
-The command asks the deployed code whether the keys stay, and names each step whose key a fix may have changed. If the code cannot place
-such a step, a workflow with numbered versions is retried only with --accept-key-change.
+The command asks the deployed code whether the keys stay, and names each step whose key a fix may have changed. Such a retry needs
+--accept-key-change, and so does a --from that repeats a step which has succeeded.
 
-A run that has taken steps while it handled an exception may have undone work whose results stay. It is retried only with --force, and so
-is a failed run that has also got a Cancel.
+No retry forgets a compensation: use workflows restart for such a run. A compensation that has failed can be retried.
 
 Name addresses, or select failed runs as with workflows list.
 
@@ -102,8 +104,8 @@ run was not seen to begin within --timeout, or if some of several runs are refus
 	flags.StringVar(&r.step, "from", "", "the step to begin at, by its name in workflows show")
 	flags.StringVar(&r.runName, "run", "", "an earlier failed run of a queue, by its name in workflows show")
 	flags.BoolVar(&r.newKey, "new-key", false, "give that step a new idempotency key, for a service that remembers its refusal")
-	flags.BoolVar(&r.acceptKeyChange, "accept-key-change", false, "retry although a fix may give an attempted step another idempotency key")
-	flags.BoolVar(&r.force, "force", false, "retry a run although it may have undone steps, or has failed and got a Cancel")
+	flags.BoolVar(&r.acceptKeyChange, "accept-key-change", false, "retry although an attempted step may get another idempotency key")
+	flags.BoolVar(&r.force, "force", false, "retry a run although it has failed and got a Cancel")
 	flags.DurationVar(&r.timeout, "timeout", 10*time.Second, "how long to wait for the runs to begin again")
 	return admin.command(p, cmd, func(ctx context.Context, s *session, args []string) error {
 		r.session = s
@@ -141,7 +143,6 @@ func (r *retrying) checkHistory(run *retriedRun, heads *workflow.Run) error {
 
 // plan makes the checks of the SDK, whose refusal would only be in the function's log.
 func (r *retrying) plan(ctx context.Context, run *retriedRun, heads *workflow.Run) error {
-	address := run.word()
 	if err := r.checkHistory(run, heads); err != nil {
 		return err
 	}
@@ -151,37 +152,54 @@ func (r *retrying) plan(ctx context.Context, run *retriedRun, heads *workflow.Ru
 	}
 	history := past.HistoryOf(run.Run)
 	if history == nil || history.End != heads.HistoryOf(run.Run).End {
-		return notRetried(cli.ExitConflict, "the run of %s has just changed: see %s", address, r.showCommand(run))
+		return notRetried(cli.ExitConflict, "the run of %s has just changed: see %s", run.word(), r.showCommand(run))
 	}
 	run.Run, run.first, run.Overtaken = history.Run, history.FirstRun(), heads.Earlier() != nil || history != past.History
+	run.epoch = history.Epoch
+	if r.restarts {
+		return r.planRestart(ctx, run, history)
+	}
+	return r.planRetry(ctx, run, history)
+}
+
+func (r *retrying) planRetry(ctx context.Context, run *retriedRun, history *workflow.Journal) error {
+	address := run.word()
 	run.Plan = history.PlanRetry(r.step)
 	switch {
 	case run.Plan == nil:
 		return notRetried(cli.ExitNotFound, "the run of %s has no step %q: take the name from %s", address, r.step, r.showCommand(run))
 	case r.newKey && !run.Plan.HasKey():
 		return notRetried(cli.ExitUsage, "--new-key: the retry of %s begins at no step that has an idempotency key: name one with --from", address)
-	case len(run.Plan.Undone) > 0 && !r.force:
+	case run.Plan.ForgetsCompensations():
 		return notRetried(cli.ExitConflict, "the run of %s may have undone steps, by %s, and would go on as if it had not: "+
-			"name the first undone step with --from, and give --force", address, stepNames(run.Plan.Undone))
+			"to do all its work again with new keys: %s", address, stepNames(run.Plan.Undone), r.nextCommand("workflows", "restart", wording.Address(run.at.String())))
 	}
-	switch waits, err := r.isWaiting(ctx, run.at, workflow.RetryType); {
-	case err != nil:
-		return err
-	case waits: // It may name another step, and would win.
-		return notRetried(cli.ExitConflict, "a Retry waits for %s already: see %s", address, r.nextCommand("address", wording.Address(run.at.String())))
-	}
-	run.message = workflow.Retry{Run: history.Run, Epoch: history.Epoch, Step: r.step, NewKey: r.newKey, Force: r.force, AcceptKeyChange: r.acceptKeyChange}
-	message, err := json.Marshal(run.message)
-	if err != nil {
+	retry := workflow.Retry{Run: history.Run, Epoch: history.Epoch, Step: r.step, NewKey: r.newKey, Force: r.force, AcceptKeyChange: r.acceptKeyChange}
+	if err := r.prepare(ctx, run, workflow.RetryType, retry); err != nil {
 		return err
 	}
-	run.send = client.Send(run.at, adminapi.Message{Type: workflow.RetryType, Bytes: message})
 	run.Preview = r.preview(ctx, run)
 	if run.Preview.NeedsAcceptance {
-		return notRetried(cli.ExitConflict, "in the changed code, the run of %s may give another idempotency key to %s, which was attempted: "+
-			"if that work may be done twice, or the step has kept its name and place, give --accept-key-change", address, stepNames(run.Preview.KeysMayChange))
+		return notRetried(cli.ExitConflict, "the run of %s may give another idempotency key to %s, which was attempted: "+
+			"if that work may be done twice, give --accept-key-change", address, stepNames(run.Preview.KeysMayChange))
 	}
 	return nil
+}
+
+// prepare makes the message for a run, unless another one waits, which would win.
+func (r *retrying) prepare(ctx context.Context, run *retriedRun, typename string, message any) error {
+	for _, other := range []string{workflow.RetryType, workflow.RestartType} {
+		switch waits, err := r.isWaiting(ctx, run.at, other); {
+		case err != nil:
+			return err
+		case waits:
+			return notRetried(cli.ExitConflict, "a %s waits for %s already: see %s",
+				path.Base(other), run.word(), r.nextCommand("address", wording.Address(run.at.String())))
+		}
+	}
+	text, err := json.Marshal(message)
+	run.send = client.Send(run.at, adminapi.Message{Type: typename, Bytes: text})
+	return err
 }
 
 // preview asks the deployed code by a dry run. If that fails, the Retry itself will tell whether it can be sent.
@@ -240,7 +258,7 @@ func (r *retrying) sendTo(ctx context.Context, run *retriedRun) {
 		return
 	}
 	if r.change.dryRun {
-		if run.Preview.Unknown != "" {
+		if run.Preview != nil && run.Preview.Unknown != "" {
 			run.Detail += "; this dry run does not check the code, so the function may still refuse the retry"
 		}
 		run.fail(run.dryRunErr)
@@ -256,13 +274,13 @@ func (r *retrying) sendTo(ctx context.Context, run *retriedRun) {
 // lookAt notes what the states of the address prove. Only a later epoch shows that the run has begun again. A restart keeps the epoch under
 // another id, and a new run begins with epoch 0.
 func (r *retrying) lookAt(ctx context.Context, run *retriedRun) {
-	const unseen = "the Retry is committed, but the run has not been seen to begin again"
+	const unseen = "the message is committed, but the run has not been seen to begin again"
 	now, err := r.readRun(ctx, run.at, withoutSteps)
 	if err != nil {
 		run.note(retrySent, cli.ExitPartial, unseen+"; the last look at it has failed: "+cli.ExplainAPIError(err))
 		return
 	}
-	id, epoch := run.message.Run, run.message.Epoch
+	id, epoch := run.Run, run.epoch
 	switch kept, end := now.HistoryOf(id), now.EndAfter(run.first, epoch); {
 	case kept != nil && kept.Epoch == epoch:
 		run.note(retrySent, cli.ExitPartial, unseen)
@@ -274,7 +292,7 @@ func (r *retrying) lookAt(ctx context.Context, run *retriedRun) {
 		run.note(workflow.Done, cli.ExitOK, "the run has begun again, and is done")
 	default:
 		run.note(retryUnknown, cli.ExitUnknown,
-			"the Retry is committed, but the address has gone on to another run or to none, so it is unknown whether this one began again: see "+r.showCommand(run))
+			"the message is committed, but the address has gone on to another run or to none, so it is unknown whether this one began again: see "+r.showCommand(run))
 	}
 }
 

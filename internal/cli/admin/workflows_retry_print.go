@@ -29,9 +29,12 @@ func stepNames(names []string) string {
 // announcement says what will repeat. Runs with the same plan share their lines.
 func (r *retrying) announcement(planned []*retriedRun) string {
 	var plans, lines []string
-	runsWith := map[string][]*retriedRun{}
+	runsWith, verb := map[string][]*retriedRun{}, "retry"
+	if r.restarts {
+		verb = "restart"
+	}
 	for _, run := range planned {
-		plan := run.Plan.Describe(run.Preview, r.newKey, run.Overtaken, stepNames)
+		plan := r.describe(run)
 		if runsWith[plan] == nil {
 			plans = append(plans, plan)
 		}
@@ -42,12 +45,19 @@ func (r *retrying) announcement(planned []*retriedRun) string {
 		if others := len(runsWith[plan]) - 1; others > 0 {
 			who += " and " + cli.Count(others, "other run")
 		}
-		lines = append(lines, "retry "+who+" "+plan)
+		lines = append(lines, verb+" "+who+" "+plan)
 	}
 	if refused := len(r.runs) - len(planned); refused > 0 {
 		lines = append(lines, "leave out "+cli.Count(refused, "run")+" that cannot be retried")
 	}
 	return strings.Join(lines, "\n")
+}
+
+func (r *retrying) describe(run *retriedRun) string {
+	if r.restarts {
+		return run.Restart.Describe(stepNames)
+	}
+	return run.Plan.Describe(run.Preview, r.newKey, run.Overtaken, stepNames)
 }
 
 // adviseOn says where to look for a run that was not seen to begin again.

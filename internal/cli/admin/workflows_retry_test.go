@@ -38,7 +38,10 @@ func TestRetryRefusesWhatTheRunWouldRefuse(t *testing.T) {
 			app.Run(clitest.ExitUsage, strings.Fields("workflows retry --yes "+wrong)...)
 		}
 		app.Run(clitest.ExitUsage, "workflows", "retry", "shop/cart/unwanted", "--force", "--new-key", "--yes") // It has no step.
-		app.Run(clitest.ExitOK, "workflows", "retry", "shop/cart/undone", "--force", "--dry-run")
+		_, said := app.Run(clitest.ExitConflict, "workflows", "retry", "shop/cart/undone", "--force", "--dry-run")
+		clitest.Has(t, said, "workflows restart shop/cart/undone")
+		plan, _ := app.Run(clitest.ExitOK, "workflows", "restart", "shop/cart/undone", "--force", "--dry-run")
+		clitest.HasInOrder(t, plan, "restart shop/cart/undone as a new run", "run release")
 		out, _ := app.Run(clitest.ExitPartial, "workflows", "retry", "shop/cart/good", "shop/cart/undone", "shop/cart/good-too", "--dry-run")
 		clitest.HasInOrder(t, out, "shop/cart/good and 1 other run", "leave out 1 run", "does not check the code", "shop/cart/undone: not retried")
 		if made := app.Changes(); len(made) > 0 {

@@ -39,7 +39,8 @@ Flags override environment variables, and both override the module.`,
 		cli.NewVersion(p), cli.NewMan(), cli.NewReference())
 	addGroup(root, "inspect", "Inspect a running application:",
 		admin.NewStatus(p), admin.NewFunctions(p), admin.NewAddresses(p), admin.NewAddress(p), admin.NewCalls(p), admin.NewDeadLetters(p),
-		transfer.NewWorkflows(p, admin.NewWorkflowsList(p), admin.NewWorkflowsShow(p), admin.NewWorkflowsCancel(p), admin.NewWorkflowsRetry(p)),
+		transfer.NewWorkflows(p, admin.NewWorkflowsList(p), admin.NewWorkflowsShow(p), admin.NewWorkflowsCancel(p), admin.NewWorkflowsRetry(p),
+			admin.NewWorkflowsRestart(p)),
 		admin.NewBacklog(p), admin.NewWorkers(p), admin.NewPartitions(p), admin.NewEvents(p), admin.NewAudit(p))
 	addGroup(root, "change", "Change a running application:", slices.Concat(admin.NewRetrySkipPauseResume(p), admin.NewReplayDrop(p), []*cobra.Command{
 		admin.NewState(p, transfer.NewStateExport(p), transfer.NewStateImport(p)),

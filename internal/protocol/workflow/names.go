@@ -17,10 +17,11 @@ const (
 
 // The types of the messages to a run. WakeType is that of the delayed message that ends a timer.
 const (
-	RetryType  = "statefun.workflow/Retry"
-	CancelType = "statefun.workflow/Cancel"
-	ResultType = "statefun.workflow/Result"
-	WakeType   = protocol.WakeType
+	RetryType   = "statefun.workflow/Retry"
+	RestartType = "statefun.workflow/Restart"
+	CancelType  = "statefun.workflow/Cancel"
+	ResultType  = "statefun.workflow/Result"
+	WakeType    = protocol.WakeType
 )
 
 // The types of results.
@@ -59,6 +60,8 @@ const (
 	VersionHeader = "statefun.workflow/version"
 	// AgainHeader is on a start that begins a new run if the last one has failed.
 	AgainHeader = "statefun.workflow/again"
+	// AnewHeader names the Restart that has begun the sender. A workflow whose last run has ended without that name runs again.
+	AnewHeader = "statefun.workflow/anew"
 	// FiredHeader is on a timer, and says when it was due and when it fired.
 	FiredHeader = protocol.FiredHeader
 	// PurposeHeader is on the message of a typed client, and says what that client asks for.

@@ -18,7 +18,7 @@ type RetryPreview struct {
 	KeysMayChange   []string `json:"keysMayChange,omitempty" doc:"Attempted steps that may get another idempotency key"`
 	NeedsAcceptance bool     `json:"needsAcceptance,omitempty" doc:"The workflow refuses the Retry unless it has accept_key_change"`
 	Refusal         string   `json:"refusal,omitempty" doc:"Another reason for which the workflow would refuse the Retry"`
-	Compensations   []string `json:"compensations,omitempty" doc:"Steps that keep their idempotency key only for the same values, and only if the work that they undo is not done anew"`
+	Compensations   []string `json:"compensations,omitempty" doc:"Steps that keep their idempotency key only for the same values"`
 	Unknown         string   `json:"unknown,omitempty" doc:"Why the code could not be asked"`
 }
 
@@ -57,13 +57,13 @@ func (p *RetryPreview) describe(keys string, join func(names []string) string) s
 	}
 	text, changing := "", p.KeysMayChange
 	if len(p.Compensations) > 0 {
-		text = "gets a new idempotency key if it has other values, or undoes work that is done anew: " + join(p.Compensations) + "\n  "
+		text = "gets a new idempotency key if it has other values: " + join(p.Compensations) + "\n  "
 		keys = "the other keys"
-		// With a new key, the SDK names the compensations in both lists.
+		// A step may be in both lists.
 		changing = slices.DeleteFunc(slices.Clone(changing), func(name string) bool { return slices.Contains(p.Compensations, name) })
 	}
 	if len(changing) > 0 {
-		return text + "may get another idempotency key in the changed code, so its work may be done twice: " + join(changing)
+		return text + "may get another idempotency key, so its work may be done twice: " + join(changing)
 	}
 	return text + keys + " stay"
 }

@@ -55,7 +55,7 @@ func TestPythonHasTheSameNames(t *testing.T) {
 		},
 		"workflow/_address/retries.py": {"_PREVIEW": Previewer.Type},
 		"workflow/_address/routing.py": {"_WAKE": WakeType},
-		"workflow/_format/journal.py":  {"CANCEL": CancelType, "FAILURE": FailureType, "RETURNED": ReturnedType, "AGAIN": AgainHeader},
+		"workflow/_format/journal.py":  {"CANCEL": CancelType, "FAILURE": FailureType, "RETURNED": ReturnedType, "AGAIN": AgainHeader, "ANEW": AnewHeader},
 		"workflow/_format/failures.py": {"_LONGEST_REASON": LongestReason},
 		"workflow/_format/paging.py":   {"HEAD_BYTES": HeadBytes, "TAIL_BYTES": TailBytes, "PAGE_BYTES": PageBytes, "START": startIndex},
 		"workflow/_format/rules.py":    {"SPENT_FORMAT": format},
@@ -81,7 +81,7 @@ func TestPythonHasNoFurtherTypeOrHeader(t *testing.T) {
 	known := []string{
 		StatusType, JournalType, InboxType, EndedType, HistoryType, PageType, RetryType, CancelType, ResultType, WakeType, FailureType, DoneType,
 		ReturnedType, PreviewType, Previewer.Type.String(), CallHeader, ReplyHeader, WaitingHeader, VersionHeader, AgainHeader, FiredHeader,
-		PurposeHeader, RefusedHeader, OverlapHeader, RunHeader, StopHeader,
+		PurposeHeader, RefusedHeader, OverlapHeader, RunHeader, StopHeader, RestartType, AnewHeader,
 	}
 	name := regexp.MustCompile(`"(statefun\.workflow/[\w-]+|statefun\.http/[a-z]+)"`)
 	for file, source := range pythonSources(t) {

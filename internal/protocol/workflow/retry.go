@@ -3,6 +3,7 @@ package workflow
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
@@ -19,6 +20,64 @@ type Retry struct {
 	AcceptKeyChange bool `json:"accept_key_change,omitempty"`
 }
 
+// Restart is the message of type RestartType. It names its history as a Retry does.
+type Restart struct {
+	Run   string `json:"run"`
+	Epoch int    `json:"epoch"`
+	Force bool   `json:"force,omitempty"` // overcomes GotCancel, and RestartPlan.NotUndone
+}
+
+// A RestartPlan says what a Restart does outside the run. Its lists have the names of steps.
+type RestartPlan struct {
+	// Again are the steps that have had an effect, and that the new run takes with new keys.
+	Again []string `json:"again,omitempty"`
+	// Undone are the compensations that have succeeded, and NotUndone the others.
+	Undone    []string `json:"undone,omitempty"`
+	NotUndone []string `json:"notUndone,omitempty"`
+	Signals   []string `json:"signals,omitempty"` // that the run has received, and does not get again
+}
+
+// PlanRestart returns what a Restart does after a history.
+func (j *Journal) PlanRestart() *RestartPlan {
+	plan := &RestartPlan{}
+	for i := range j.Steps {
+		switch s := &j.Steps[i]; {
+		case s.mayUndo() && !s.is(sendStep) && (s.Done == 0 || s.hasFailed()):
+			plan.NotUndone = append(plan.NotUndone, s.Name)
+		case s.mayUndo():
+			plan.Undone = append(plan.Undone, s.Name)
+		case s.is(runStep, callStep, requestStep, sendStep, publishStep) && !s.Left && !s.hasFailed():
+			plan.Again = append(plan.Again, s.Name)
+		case s.is("receive") && s.Done > 0:
+			plan.Signals = append(plan.Signals, s.Name)
+		}
+	}
+	return plan
+}
+
+// Describe words the plan for the command and the console. Lines after the first are indented.
+func (p *RestartPlan) Describe(join func(names []string) string) string {
+	return "as a new run from its start, with new idempotency keys" +
+		listLine("is done again, also if it was not undone", p.Again, join) +
+		listLine("may have undone steps", p.Undone, join) +
+		listLine("has not succeeded, so what it undoes is done twice", p.NotUndone, join) +
+		listLine("waits for a new signal", p.Signals, join)
+}
+
+func listLine(label string, names []string, join func(names []string) string) string {
+	if len(names) == 0 {
+		return ""
+	}
+	return "\n  " + label + ": " + join(names)
+}
+
+var inHandler = regexp.MustCompile(`^(\d+\.\d+ )*(finally|except) `)
+
+// mayUndo reports whether the step may be a compensation. One in finally may be that without any failure.
+func (s *Step) mayUndo() bool {
+	return s.is(runStep, callStep, requestStep, sendStep) && (s.Undo || inHandler.MatchString(s.Key))
+}
+
 // A Plan says what a Retry does outside the run. It follows the rules of the SDKs, which carry it out. Its lists have the names of steps.
 type Plan struct {
 	From string `json:"from,omitempty"` // empty: from the start
@@ -26,9 +85,11 @@ type Plan struct {
 	// Later are those that the run forgets, and that repeat if the code comes to them again.
 	Again []string `json:"again,omitempty"`
 	Later []string `json:"later,omitempty"`
-	// Undone are those of Later that may have undone steps whose results stay. A Retry needs Force then.
+	// Undone are those of Later that may have undone steps whose results stay. See ForgetsCompensations.
 	Undone []string `json:"undoing,omitempty"`
-	Kept   int      `json:"keptSteps"`
+	// FromCompensation says that the run goes on undoing, and keeps any Cancel that has made it do so.
+	FromCompensation bool `json:"fromCompensation,omitempty"`
+	Kept             int  `json:"keptSteps"`
 	// Beside counts those of Kept that other branches have begun after the failure.
 	Beside int `json:"keptOfOtherBranches,omitempty"`
 	// BeforeCancel says that the run goes on from where its first Cancel reached it, because the step is not before that.
@@ -43,6 +104,7 @@ func (j *Journal) PlanRetry(step string) *Plan {
 		return nil
 	}
 	cut, fromFailure := j.cutAt(from), plan.From == j.End.Step
+	plan.FromCompensation = from >= 0 && j.Steps[from].mayUndo()
 	for i := range j.Steps {
 		switch s := &j.Steps[i]; {
 		case s.is(cancelStep) && s.Done == cut:
@@ -56,7 +118,7 @@ func (j *Journal) PlanRetry(step string) *Plan {
 			plan.Beside++
 		case s.Turn >= cut:
 			plan.Later = append(plan.Later, s.Name)
-			if s.Undo && !s.is(publishStep) {
+			if s.mayUndo() {
 				plan.Undone = append(plan.Undone, s.Name)
 			}
 		case s.is(sendStep, publishStep):
@@ -80,11 +142,15 @@ func (j *Journal) cutAt(from int) int {
 	if s.is(sendStep, publishStep) {
 		cut = s.Turn
 	}
-	if first := slices.IndexFunc(j.Steps, func(s Step) bool { return s.is(cancelStep) }); first >= 0 {
+	if first := slices.IndexFunc(j.Steps, func(s Step) bool { return s.is(cancelStep) }); first >= 0 && !s.mayUndo() {
 		return min(cut, j.Steps[first].Done)
 	}
 	return cut
 }
+
+// ForgetsCompensations reports whether the run would go on as if it had undone nothing. The SDKs refuse that.
+// Behind a compensation they refuse only if the code may miss a later one, which their preview tells.
+func (p *Plan) ForgetsCompensations() bool { return len(p.Undone) > 0 && !p.FromCompensation }
 
 // HasKey reports whether the retry begins at a step that has an idempotency key.
 func (p *Plan) HasKey() bool {
@@ -104,14 +170,7 @@ func (p *Plan) Describe(preview *RetryPreview, newKey, overtaken bool, join func
 		text += "\n  repeats only if the code now sends other values, or cannot read the result: " +
 			wording.Count(p.Beside, "kept step", "kept steps") + " of other branches"
 	}
-	list := func(label string, names []string) {
-		if len(names) > 0 {
-			text += "\n  " + label + ": " + join(names)
-		}
-	}
-	list("repeats at once", p.Again)
-	list("repeats if the code gets there again", p.Later)
-	list("may have undone steps, which is not taken back", p.Undone)
+	text += listLine("repeats at once", p.Again, join) + listLine("repeats if the code gets there again", p.Later, join)
 	switch {
 	case len(p.Again)+len(p.Later) == 0 && preview.Refusal == "":
 		text += "\n  no step with an effect repeats"
@@ -126,7 +185,7 @@ func (p *Plan) Describe(preview *RetryPreview, newKey, overtaken bool, join func
 	return text
 }
 
-// A RetryObstacle is a reason for which the SDKs refuse a Retry from any step.
+// A RetryObstacle is a reason for which the SDKs refuse a Restart, and a Retry from any step.
 type RetryObstacle int
 
 // The obstacles. Force overcomes only GotCancel.

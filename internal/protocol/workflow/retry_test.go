@@ -20,11 +20,11 @@ func TestARetryKeepsWhatCameBeforeItsStepAndBeforeACancel(t *testing.T) {
 		{Name: "run g", Turn: 4, Done: 6, Undo: true},
 	}}
 	for step, want := range map[string]string{
-		"":       "&{ [] [run a send b run c run d call f run g] [run g] 0 0 false}",
-		"send b": "&{send b [run a] [send b run c run d call f run g] [run g] 0 0 false}",
-		"run c":  "&{run c [run c run d] [run g] [run g] 3 0 false}",
-		"sleep":  "&{sleep [] [run g] [run g] 5 0 true}",
-		"run g":  "&{run g [] [run g] [run g] 5 0 true}",
+		"":       "&{ [] [run a send b run c run d call f run g] [run g] false 0 0 false}",
+		"send b": "&{send b [run a] [send b run c run d call f run g] [run g] false 0 0 false}",
+		"run c":  "&{run c [run c run d] [run g] [run g] false 3 0 false}",
+		"sleep":  "&{sleep [] [run g] [run g] false 5 0 true}",
+		"run g":  "&{run g [run g] [] [] true 6 0 false}",
 		"run x":  "<nil>",
 	} {
 		if got := fmt.Sprint(history.PlanRetry(step)); got != want {
@@ -41,7 +41,7 @@ func TestOnlyARetryFromTheFailureKeepsTheStepsOfOtherBranches(t *testing.T) {
 		{Name: "request c", Done: 3, Retry: "repeat"},
 		{Name: "run d", Turn: 2, Done: 4, Retry: "keep"},
 	}}
-	for step, want := range map[string]string{"": "&{run a [run a request c] [] [] 2 1 false}", "run b": "&{run b [run b] [run d] [] 2 0 false}"} {
+	for step, want := range map[string]string{"": "&{run a [run a request c] [] [] false 2 1 false}", "run b": "&{run b [run b] [run d] [] false 2 0 false}"} {
 		if got := fmt.Sprint(history.PlanRetry(step)); got != want {
 			t.Errorf("from %q the plan is %s, want %s", step, got, want)
 		}

@@ -158,6 +158,15 @@ func comparePlan(t *testing.T, history *Journal, python *pythonRetry) {
 		t.Fatal("retries.jsonl has no line for this step")
 	}
 	plan := history.PlanRetry(python.Step)
+	if isRefused := strings.Contains(python.Refusal, "may have undone"); isRefused || plan.ForgetsCompensations() {
+		if len(plan.Undone) == 0 || len(python.AtOnce)+len(python.Later) > 0 {
+			t.Errorf("the plan has the compensations %q, and Python has %+v", plan.Undone, python)
+		}
+		return
+	}
+	if history.End.Cancel && len(plan.Undone) > 0 && len(python.AtOnce) == 0 {
+		return // The Cancel hides the refusal by which Python keeps a later compensation from being missed.
+	}
 	for _, step := range history.Steps {
 		again, later := slices.Contains(plan.Again, step.Name), slices.Contains(plan.Later, step.Name)
 		atOnce := slices.Contains(python.AtOnce, step.Name)
@@ -172,7 +181,7 @@ func comparePlan(t *testing.T, history *Journal, python *pythonRetry) {
 			t.Errorf("Python does not repeat %q: %+v", step.Name, python)
 		}
 	}
-	needsForce := len(plan.Undone) > 0 || history.End.Cancel || history.End.State == Done
+	needsForce := history.End.Cancel || history.End.State == Done
 	if needsForce != (python.Refusal != "") {
 		t.Errorf("the plan has the compensations %q, and Python's refusal is %q", plan.Undone, python.Refusal)
 	}

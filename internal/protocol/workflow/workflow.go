@@ -79,7 +79,8 @@ type Step struct {
 	Left   bool     `json:"left"` // a time-out whose block was left in time, or a step that was taken back
 	Result *Message `json:"result"`
 	Full   bool     `json:"full"` // the journal had no room for the result
-	Undo   bool     `json:"undo"` // it began while the code handled an exception
+	Undo   bool     `json:"undo"` // it began while the code handled an exception, or behind the fatal one
+	Key    string   `json:"key"`  // its branch, its block and its name
 	// Retry is keep or repeat for a step in another branch than the failed one. It counts only for a retry from the step of the end.
 	Retry string `json:"retry"`
 

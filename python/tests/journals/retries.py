@@ -50,10 +50,10 @@ def _repeated(history: dict[str, Any], answer: list[Line]) -> list[str]:
 
 
 def _retry(server: Server, states: States, history: dict[str, Any], step: str) -> dict[str, Any]:
-    gentle = _ask(server, states, message("Retry", "statefun.http/request-1/a", step=step))
-    first = _ask(server, states, message("Retry", step=step, force=True))
+    gentle = _ask(server, states, message("Retry", "statefun.http/request-1/a", step=step, accept_key_change=True))
+    first = _ask(server, states, message("Retry", step=step, force=True, accept_key_change=True))
     refusal = next((json.loads(each.value)["json"]["reason"] for each in gentle if "is not retried" in each.text), "")
-    later = _effects_until_the_end(server, states, first)
+    later = _effects_until_the_end(server, states, first) if first else []
     return {"step": step, "atOnce": _repeated(history, first), "later": _repeated(history, later), "refusal": refusal}
 
 

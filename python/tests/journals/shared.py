@@ -162,7 +162,9 @@ def saga(r: Recorder) -> None:
     r.fail("ship")
     r.succeed("refund")
     r.call("The same start does not run it again.", message("story/Start", WEB, text=""))
-    r.call("After a compensation, a retry needs force.", message("Retry", force=True))
+    r.call("After a compensation, a retry is refused.", message("Retry", force=True))
+    r.call("A restart gives each step a new key.", message("Restart"))
+    r.succeed("charge")
     r.succeed("ship")
 
 
@@ -171,8 +173,8 @@ def cancels(r: Recorder) -> None:
     r.succeed("charge")
     r.call("An attempt fails.", report(r.sent("ship"), error="down"))
     r.call("Two operators send the first Cancel.", message("Cancel", number=1), message("Cancel", number=1))
-    r.succeed("refund")
-    r.call("A retry goes on from before the Cancel.", message("Retry", force=True))
+    r.fail("refund")
+    r.call("A retry of the compensation keeps the Cancel.", message("Retry", force=True))
     r.call("A Cancel with force ends the run while a step is open.", message("Cancel", force=True))
 
 

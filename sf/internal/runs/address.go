@@ -181,6 +181,8 @@ func (a *address) take(m statefun.Message) error {
 		return a.takeCancel(m)
 	case t == wire.RetryType:
 		return a.takeRetry(m)
+	case t == wire.RestartType:
+		return a.takeRestart(m)
 	}
 	return invalid(fmt.Errorf("%s is neither a start nor a signal of %s: if its Go type was renamed, give that a method TypeName "+
 		"that returns the old name", t, a.Name))

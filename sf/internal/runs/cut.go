@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	wire "github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 )
@@ -18,6 +19,8 @@ type cut struct {
 	// forgotten has by their keys the attempted steps that the code has to begin again.
 	forgotten map[string]*entry
 	renewed   string // the place of the step that gets a new key
+	// redone names the steps that have succeeded, and that a retry from another step than the failed one repeats.
+	redone []string
 }
 
 // cutHistory leaves the history as it is.
@@ -28,13 +31,19 @@ func cutHistory(h *journal, retry *wire.Retry) (*cut, error) {
 		return nil, fmt.Errorf("it has no step %q", name)
 	}
 	c, turn := &cut{j: h.nextEpoch(), forgotten: map[string]*entry{}}, h.cutAt(from)
+	// Behind a function of Undo, the run calls all the others in any case.
+	goesOnUndoing := from >= 0 && strings.HasPrefix(h.Steps[from].Key, undoPrefix)
 	for _, e := range h.Steps {
+		hasSucceeded := e.hasRequest() && (e.isOneWay() || e.Done > 0 && !e.hasFailed())
+		if name != h.End.Step && hasSucceeded && !e.Undo && (e.Turn >= turn || e.Index == from) {
+			c.redone = append(c.redone, e.Name)
+		}
 		switch isOpenAtCut := e.Done == 0 || e.Done >= turn; {
-		case e.Turn >= turn && e.Undo && e.hasRequest() && !retry.Force:
-			return nil, fmt.Errorf("%q may have undone an earlier step, so it takes force", e.Name)
+		case e.Turn >= turn && e.Undo && e.hasRequest() && !goesOnUndoing:
+			return nil, fmt.Errorf("%q may have undone an earlier step: to do all work again with new keys, use workflows restart", e.Name)
 		case e.Turn >= turn:
 			c.forget(h.key(e), e)
-		case e.is(kindCancel):
+		case e.is(kindCancel) && isOpenAtCut:
 		case isOpenAtCut:
 			c.j.add(&entry{Name: e.Name, Turn: e.Turn, Input: e.Input, Undo: e.Undo, Key: e.Key, OwnKey: e.OwnKey})
 			if e.asks() && e.Done > 0 && !e.hasFailed() && e.Index != from {
@@ -44,7 +53,6 @@ func cutHistory(h *journal, retry *wire.Retry) (*cut, error) {
 			c.j.add(new(*e))
 		}
 	}
-	c.renewCompensations(h, turn)
 	if retry.NewKey && from >= 0 {
 		c.renew(h, h.Steps[from])
 	}
@@ -61,7 +69,7 @@ func cutHistory(h *journal, retry *wire.Retry) (*cut, error) {
 func (j *journal) nextEpoch() *journal {
 	next := &journal{
 		Format: j.Format, Rules: j.Rules, Version: j.Version, Run: j.Run, First: j.First, Began: j.Began, Asked: j.Asked, Start: j.Start,
-		Epoch: j.Epoch + 1, Renewed: maps.Collect(maps.All(j.Renewed)), Reverted: j.Reverted, Waiting: j.Waiting,
+		Epoch: j.Epoch + 1, Renewed: maps.Collect(maps.All(j.Renewed)), Reverted: j.Reverted, Waiting: j.Waiting, Anew: j.Anew,
 	}
 	if j.Spent != nil {
 		next.Spent = &spent{maps.Collect(maps.All(j.Spent.Keys))}
@@ -79,7 +87,8 @@ func (j *journal) cutAt(from int) (turn int) {
 	if e.isOneWay() {
 		turn = e.Turn
 	}
-	if i := slices.IndexFunc(j.Steps, func(e *entry) bool { return e.is(kindCancel) }); i >= 0 { // A retried run knows of no Cancel.
+	// A retried run knows of no Cancel, unless it goes on undoing.
+	if i := slices.IndexFunc(j.Steps, func(e *entry) bool { return e.is(kindCancel) }); i >= 0 && (!e.Undo || !e.hasRequest()) {
 		return min(turn, j.Steps[i].Done)
 	}
 	return turn
@@ -100,19 +109,6 @@ func (c *cut) renew(h *journal, e *entry) {
 	delete(c.forgotten, h.key(e))
 	if e.Index < len(c.j.Steps) {
 		c.j.Steps[e.Index].OwnKey = ""
-	}
-}
-
-// renewCompensations gives new keys to the compensations of the steps that have not succeeded, and may now.
-// A refund of a declined charge has found nothing to undo, and the service would repeat that answer after
-// the charge has gone through. If the step had done its work after all, the next compensation finds
-// nothing to undo, which each compensation has to expect.
-func (c *cut) renewCompensations(h *journal, turn int) {
-	begun := h.undoPlaces()
-	for _, e := range h.Steps {
-		if e.asks() && (e.Done == 0 || e.Done >= turn && e.hasFailed()) && begun[h.undoPlace(e)] {
-			c.j.Renewed[undoPrefix+h.key(e)] = c.j.Epoch
-		}
 	}
 }
 

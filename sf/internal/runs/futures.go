@@ -20,6 +20,7 @@ func (s *Scope) Get(o *Op, into reflect.Value) error {
 		return o.err
 	case o.hasFailed():
 		failure := o.failure()
+		o.raisedAt = cmp.Or(o.raisedAt, len(s.run.ops))
 		if over, is := errors.AsType[*Error](o.scope.over()); is && failure.Is(over) && over.cause != nil {
 			failure.cause = over.cause // So a retry sets the timer anew.
 		}

@@ -39,6 +39,7 @@ type journal struct {
 	Sum      uint32         `json:"sum,omitzero"`
 	Lines    int            `json:"lines,omitzero"`
 	Version  int            `json:"version,omitzero"`
+	Anew     string         `json:"anew,omitzero"` // names the Restart that has begun this run or its caller
 
 	// Only a history has these.
 	End    *wire.End `json:"end,omitzero"`
@@ -69,6 +70,8 @@ type entry struct {
 	Key      string  `json:"key,omitzero"`
 	OwnKey   string  `json:"own_key,omitzero"`
 	Spent    *spent  `json:"spent,omitzero"` // only in the line that has the start
+
+	raisedAt int // how many steps had begun when the code first got the failure of this one
 }
 
 // The first word of an entry's name is its kind.
@@ -95,6 +98,7 @@ type ended struct {
 	First   string          `json:"first,omitzero"`
 	Cancel  bool            `json:"cancel,omitzero"`
 	Failure *packed         `json:"failure,omitzero"`
+	Anew    string          `json:"anew,omitzero"`
 	Ends    []*wire.End     `json:"ends,omitempty"`
 }
 

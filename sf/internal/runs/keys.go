@@ -90,25 +90,10 @@ const undoDigits = 12
 // undoPlace begins the places of the compensations of a step.
 func (j *journal) undoPlace(of *entry) string {
 	key := j.key(of)
-	if epoch, is := j.Renewed[undoPrefix+key]; is {
+	if epoch, is := j.Renewed[undoPrefix+key]; is { // 0.9.0 has retried the run past this compensation.
 		key += "." + strconv.Itoa(epoch)
 	}
 	return undoPrefix + digest(key, undoDigits/2) + " "
-}
-
-// undoPlaces returns the undoPlace of each step whose compensation has begun in any epoch.
-func (j *journal) undoPlaces() map[string]bool {
-	places := map[string]bool{}
-	note := func(place string) { places[place[:min(len(place), len(undoPrefix)+undoDigits+1)]] = true }
-	for _, e := range j.Steps {
-		note(e.place())
-	}
-	if j.Spent != nil {
-		for _, k := range j.Spent.Keys {
-			note(k.place)
-		}
-	}
-	return places
 }
 
 // A keyring gives new entries their places and keys. The journal says which are in use, so changed code
@@ -141,9 +126,10 @@ func (k *keyring) assign(j *journal, e *entry, text string) {
 		free = free[1:]
 	}
 	k.offered[request] = free
-	switch _, isSpent := j.Spent.Keys[byPlace]; {
+	switch old, isSpent := j.Spent.Keys[byPlace]; {
 	case len(free) > 0 && free[0] != byPlace:
 		e.OwnKey = free[0]
+	case old.undoes && e.Undo: // Its place names the step that it undoes, which must not be undone twice.
 	case len(free) == 0 && isSpent:
 		e.OwnKey = "wf-" + digest(fmt.Sprintf("%s@%d %s", j.Run, j.Epoch, e.place()), 16)
 	}

@@ -47,10 +47,14 @@ func (a *address) takeStart(m statefun.Message) error {
 	j := &journal{Run: digest(a.self.String()+" "+a.id, 12), Asked: fingerprint(reflect.ValueOf(t.Name), value)}
 	waiter, wantsReceipt := a.asker(), a.from.asksFor(wire.PurposeStart)
 	_, wantsAgain := m.Header(wire.AgainHeader)
+	if a.from != nil && !a.from.isWeb() {
+		j.Anew = header(m, wire.AnewHeader)
+	}
+	isAnew := j.Anew != "" && a.j == nil && (a.end == nil || a.end.Anew != j.Anew)
 	switch hasFailed := last != nil && last.State == wire.Failed; {
 	case hasFailed && cmp.Or(last.First, last.Run) == j.Run:
 		err = a.goOnWithCaller()
-	case hasFailed && wantsAgain && a.from != nil, a.j == nil && a.end == nil && (last == nil || last.Asked != j.Asked):
+	case isAnew, hasFailed && wantsAgain && a.from != nil, a.j == nil && a.end == nil && (last == nil || last.Asked != j.Asked):
 		err = a.beginFirst(j, t, start)
 	case last != nil && last.Asked == j.Asked && last.State != wire.Done && waiter == nil:
 		a.warn("the same start again: to run it again, use 'workflows retry'", "state", last.State)
@@ -184,7 +188,8 @@ func (a *address) takeOutcome() error {
 	case o.restart != nil:
 		a.stopCode()
 		return a.begin(&journal{
-			Run: digest(j.Run, 12), First: cmp.Or(j.First, j.Run), Asked: j.Asked, Start: o.restart, Waiting: j.Waiting, Callers: j.Callers, Epoch: j.Epoch,
+			Run: digest(j.Run, 12), First: cmp.Or(j.First, j.Run), Asked: j.Asked, Start: o.restart, Waiting: j.Waiting, Callers: j.Callers,
+			Epoch: j.Epoch, Anew: j.Anew,
 		})
 	case o.err == nil:
 		a.conclude(wire.Done, o.result, nil)
@@ -216,7 +221,7 @@ const nobodyWaits = " "
 
 // conclude ends the run, and tells those who wait. Failure is nil if the run is done.
 func (a *address) conclude(state string, result *packed, failure *Error) {
-	j, e := a.j, &ended{State: state, At: a.at, Asked: a.j.Asked, Result: result, Unread: a.box.count(), Run: a.j.Run, First: a.j.First}
+	j, e := a.j, &ended{State: state, At: a.at, Asked: a.j.Asked, Result: result, Unread: a.box.count(), Run: a.j.Run, First: a.j.First, Anew: a.j.Anew}
 	if r := a.run; r != nil { // A reply has the time of its cause, which can lie before a later signal.
 		e.At, e.Shown, e.Cancel = max(a.at, r.now), r.shownJSON(), r.cancels > 0 && state != wire.Cancelled
 	}
@@ -262,13 +267,14 @@ func (j *journal) lastStep(failure *Error) string {
 }
 
 // markUndoing marks the steps behind the failure or a Cancel. The code may have undone earlier steps
-// there without Undo, and a retry must not pass that by.
+// there without Undo, and a retry must not pass that by. A step that began before the code got the
+// failure cannot depend on it.
 func (j *journal) markUndoing(cause *entry) {
-	first := math.MaxInt
+	cancel := math.MaxInt
 	for _, e := range j.Steps {
-		e.Undo = e.Undo || e.Turn >= first
-		if e.Done > 0 && (e == cause || e.is(kindCancel)) {
-			first = min(first, e.Done)
+		e.Undo = e.Undo || e.Turn >= cancel || cause != nil && cause.Done > 0 && e.Turn >= cause.Done && e.Index >= cause.raisedAt
+		if e.Done > 0 && e.is(kindCancel) {
+			cancel = min(cancel, e.Done)
 		}
 	}
 }

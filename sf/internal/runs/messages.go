@@ -70,6 +70,9 @@ func (s *Scope) cancelChild(child statefun.Address) {
 // sender returns the effect that sends a message for a step. Headers are pairs of keys and values.
 func (r *run) sender(o *Op, v statefun.TypedValue, headers ...string) func(*statefun.Context) {
 	now := r.now
+	if r.j.Anew != "" {
+		headers = append(headers, wire.AnewHeader, r.j.Anew)
+	}
 	return func(ctx *statefun.Context) {
 		ctx.Send(o.callee, identified(v, r.j.key(o.entry), now, append([]string{wire.CallHeader, r.j.tag(o.entry)}, headers...)...))
 	}

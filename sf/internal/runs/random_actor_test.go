@@ -112,15 +112,15 @@ type rewind struct {
 	again, later, answered []*task
 }
 
-// rewindTo goes back to before the result of the task with an index, and to before any Cancel.
-func (r *modelRun) rewindTo(from int) (w rewind) {
+// rewindTo goes back to before the result of the task with an index, and usually to before any Cancel.
+func (r *modelRun) rewindTo(from int, keepsCancels bool) (w rewind) {
 	if from >= 0 {
 		t := r.tasks[from]
 		if w.cut = cmp.Or(t.ended, t.began+1); t.isOneWay() {
 			w.cut = t.began
 		}
 	}
-	if i := slices.IndexFunc(r.results, func(t *task) bool { return t.is("cancel") }); i >= 0 {
+	if i := slices.IndexFunc(r.results, func(t *task) bool { return t.is("cancel") }); i >= 0 && !keepsCancels {
 		w.cut = min(w.cut, i+1)
 	}
 	for _, t := range r.tasks {
@@ -145,7 +145,11 @@ func (a *actor) retry(w rewind) {
 	a.run, a.state, a.needsForce = r, wire.Running, false
 	r.start()
 	for _, t := range old.results[:kept] {
-		r.finish(r.tasks[t.index], t.value, t.err)
+		if t.is("cancel") {
+			r.cancel()
+		} else {
+			r.finish(r.tasks[t.index], t.value, t.err)
+		}
 	}
 	if r.isSilent {
 		r.isSilent = false

@@ -11,7 +11,7 @@ import (
 
 func (w *world) anyRetry(s *site) (wire.Retry, *wire.Journal) {
 	history := s.stored(true).History
-	retry := wire.Retry{Run: history.Run, Epoch: history.Epoch, Force: !w.oneIn(4)}
+	retry := wire.Retry{Run: history.Run, Epoch: history.Epoch, Force: !w.oneIn(4), AcceptKeyChange: true}
 	if len(history.Steps) > 0 && w.oneIn(2) {
 		retry.Step = history.Steps[w.IntN(1+w.IntN(len(history.Steps)))].Name
 	}
@@ -40,7 +40,7 @@ func (w *world) retryModel(s *site, retry wire.Retry) {
 	history := s.stored(true).History
 	plan := history.PlanRetry(retry.Step)
 	from := slices.IndexFunc(history.Steps, func(step wire.Step) bool { return step.Name == plan.From })
-	rewind := s.run.rewindTo(from)
+	rewind := s.run.rewindTo(from, plan.FromCompensation)
 	namesOf := func(tasks []*task) (names []string) {
 		for _, t := range tasks {
 			names = append(names, history.Steps[t.index].Name)
@@ -58,11 +58,12 @@ func (w *world) retryModel(s *site, retry wire.Retry) {
 	if history.End.Cancel != s.needsForce {
 		w.fatalf("the history says that a Cancel has come: %t", history.End.Cancel)
 	}
-	if w.count("retries that need force", !retry.Force && (len(plan.Undone) > 0 || s.needsForce)) {
+	if w.count("retries that need force", !retry.Force && s.needsForce) ||
+		w.count("retries past compensations", len(plan.Undone) > 0 && (from < 0 || !s.run.tasks[from].in.undoes)) {
 		return
 	}
 	w.count("retries", true)
-	w.count("retries past compensations", len(plan.Undone) > 0)
+	w.count("retries of compensations", plan.FromCompensation)
 	w.logf("the retry repeats %q at once", plan.Again)
 	if w.count("retries with a new key", retry.NewKey) {
 		s.run.books.renewed[s.run.tasks[from].request()]++

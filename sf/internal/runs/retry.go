@@ -1,6 +1,7 @@
 package runs
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -46,8 +47,8 @@ func (a *address) retry(retry *wire.Retry) (refusal string, err error) {
 	p, err := a.rehearse(retry)
 	refusal = p.preview.Refusal
 	if p.preview.NeedsAcceptance {
-		refusal = fmt.Sprintf("the code has changed, so %q may get another idempotency key, and its work may be done twice: "+
-			"to accept that, retry with --accept-key-change", p.preview.KeysMayChange[0])
+		refusal = fmt.Sprintf("%q was attempted, and gets another idempotency key if its request has changed: "+
+			"if its work may be done twice, retry with --accept-key-change", p.preview.KeysMayChange[0])
 	}
 	if refusal == "" && err == nil {
 		return "", a.beginAgain(&p)
@@ -57,6 +58,49 @@ func (a *address) retry(retry *wire.Retry) (refusal string, err error) {
 		a.warn("a Retry", "reason", refusal)
 	}
 	return refusal, err
+}
+
+// takeRestart begins a new run from the start of the history. The signals that the old run has received
+// do not come again: a payment among them may have been refunded.
+func (a *address) takeRestart(m statefun.Message) error {
+	var restart wire.Restart
+	if err := json.Unmarshal(m.Bytes(), &restart); err != nil {
+		return invalid(fmt.Errorf("read the Restart: %w", err))
+	}
+	h, err := a.readHistory(true)
+	if err == nil {
+		err = a.obstacleToRestart(&restart, h)
+	}
+	switch {
+	case errors.Is(err, statefun.ErrStateNotSent):
+		return err
+	case err != nil:
+		a.warn("a Restart", "reason", refusalFor(err))
+		a.fail(a.asker(), wire.ReasonNotRetried+refusalFor(err), statusConflict)
+		return nil
+	}
+	// With the name of the first run, the list of runs and a retried parent take it for the same job.
+	run := digest(fmt.Sprintf("%s@%d", h.Run, h.Epoch), 12)
+	if err := a.begin(&journal{Run: run, First: cmp.Or(h.First, h.Run), Epoch: h.Epoch + 1, Asked: h.Asked, Start: h.Start, Anew: run}); err != nil {
+		return err
+	}
+	a.tell(a.asker(), nil)
+	return a.restoreSignals(h, nil)
+}
+
+func (a *address) obstacleToRestart(restart *wire.Restart, h *journal) error {
+	if err := a.obstacleTo(&wire.Retry{Run: restart.Run, Epoch: restart.Epoch, Force: restart.Force}, h); err != nil {
+		return err
+	}
+	if a.VersionFor(statefun.TypeName(h.Start.Type)) == 0 {
+		return fmt.Errorf("no version of the code starts with a %s", h.Start.Type)
+	}
+	for _, e := range h.Steps {
+		if e.Undo && e.asks() && (e.Done == 0 || e.hasFailed()) && !restart.Force {
+			return fmt.Errorf("%q has not succeeded, so what it undoes may be done twice: retry that step first, or use force", e.Name)
+		}
+	}
+	return nil
 }
 
 // rehearse changes nothing. Its error says that the call has to be repeated with further states.
@@ -116,7 +160,7 @@ func (a *address) replayCut(p *rehearsed, retry *wire.Retry) error {
 		p.forgetLastTurn()
 	}
 	if p.j.Spent != nil && len(p.j.Spent.Keys) > mostSpent {
-		return fmt.Errorf("its retries would have repeated over %d steps: start a new run", mostSpent)
+		return fmt.Errorf("its retries would have repeated over %d steps: use workflows restart", mostSpent)
 	}
 	p.kept, p.run = len(p.j.Steps), a.newRun(a.self, p.j, a.logger)
 	p.run.isLive = true
@@ -127,10 +171,14 @@ func (a *address) replayCut(p *rehearsed, retry *wire.Retry) error {
 		return err
 	}
 	if unproven := p.unproven(); isChanged {
-		p.preview = wire.RetryPreview{KeysMayChange: unproven, NeedsAcceptance: len(unproven) > 0 && !retry.AcceptKeyChange}
+		p.preview.KeysMayChange = unproven
 	} else {
 		p.preview.Compensations = unproven
 	}
+	if len(p.preview.KeysMayChange) == 0 {
+		p.preview.KeysMayChange = p.redone
+	}
+	p.preview.NeedsAcceptance = len(p.preview.KeysMayChange) > 0 && !retry.AcceptKeyChange
 	return nil
 }
 

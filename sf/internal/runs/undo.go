@@ -105,7 +105,7 @@ func (r *run) compensate(failure *Error) *Error {
 	}
 	for _, u := range slices.Backward(r.undos) {
 		// The keys of a compensation count within the step that it undoes. So they do not depend on how far
-		// the run has come, and they change if a retry may do the work of that step anew.
+		// the run has come.
 		r.keyPrefix = undoPrefix
 		if u.of != nil && u.of.hasRequest() {
 			r.keyPrefix = r.j.undoPlace(u.of)

@@ -14,7 +14,7 @@ from .types import Value
 if TYPE_CHECKING:
     from typing_extensions import TypeVar
 
-    from ..workflow import Cancel, Done, Result, Retry, Status, Workflow
+    from ..workflow import Cancel, Done, Restart, Result, Retry, Status, Workflow
 
     # Without covariance, mypy would take a list of different workflows for one of objects.
     S = TypeVar("S", default=Any, covariant=True)
@@ -41,7 +41,7 @@ class WorkflowFunction(Function[Any], Generic[S, R, G]):
     if TYPE_CHECKING:
 
         def __call__(  # type: ignore[override]
-            self, message: S | G | Cancel | Result | Retry | Status | Value, /
+            self, message: S | G | Cancel | Restart | Result | Retry | Status | Value, /
         ) -> Accepted[R | Done | Value]: ...
 
 

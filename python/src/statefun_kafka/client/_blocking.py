@@ -122,3 +122,7 @@ class WorkflowHandle(Generic[S, R, G]):
         A further Cancel ends a sleep or a receive of that compensation. With again=False, a run that has had a Cancel gets no other.
         """
         run(self._pools, self._operations.cancel(key, again))
+
+    def restart(self, *, key: Id | None = None) -> None:
+        """Returns when a failed or cancelled run has begun anew, with new idempotency keys. The workflow needs Restart in web=."""
+        run(self._pools, self._operations.restart(key))

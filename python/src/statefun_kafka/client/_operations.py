@@ -21,7 +21,7 @@ from ..workflow._definition import Definition
 from ..workflow._format.failures import error_for_client
 from ..workflow._format.rules import FORMAT, RULES
 from ..workflow._format.values import kinds_of
-from ..workflow._messages import Cancel, Failure, Result, Status
+from ..workflow._messages import Cancel, Failure, Restart, Result, Status
 from . import _values
 from ._errors import ClientError, Pending, Refused, RunCancelled
 from ._exchange import VERSION_HEADER, Deadline, Exchange, GivenKey, Plan, Response, Workers, header_value
@@ -142,6 +142,10 @@ class RunOperations:
         exchange = self._client.message(self._definition.name, self.id, Cancel(), Purpose.OTHER.value, _key(key), self._client.deadline())
         if not again:
             exchange.body = _FIRST_CANCEL
+        yield from self._outcome(exchange, None)
+
+    def restart(self, key: Id | None) -> Plan[None]:
+        exchange = self._client.message(self._definition.name, self.id, Restart(), Purpose.OTHER.value, _key(key), self._client.deadline())
         yield from self._outcome(exchange, None)
 
     def result(self, timeout: Duration | None) -> Plan[Any]:

@@ -133,6 +133,7 @@ class AsyncTestKit:
     answer = _awaited(TestKit.answer)
     post = _awaited(TestKit.post)
     produce = _awaited(TestKit.produce)
+    restart = _awaited(TestKit.restart)
     retry = _awaited(TestKit.retry)
     send = _awaited(TestKit.send)
     send_all = _awaited(TestKit.send_all)

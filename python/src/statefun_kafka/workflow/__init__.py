@@ -12,10 +12,10 @@ To the worker, a workflow is a function whose state is a journal of steps. A cal
 code waits. A process that does not have the run in memory first runs the code again from its first line, with the journal's results.
 """
 
-from ._messages import Cancel, Cancelled, Done, Failed, Failure, Misfit, Result, Retry, Status, Timeout
+from ._messages import Cancel, Cancelled, Done, Failed, Failure, Misfit, Restart, Result, Retry, Status, Timeout
 from ._replay.api import Workflow, same_steps
 from ._replay.run import Step
 
 __all__ = ["Step", "Workflow", "same_steps"]
-__all__ += ["Cancel", "Done", "Failure", "Result", "Retry", "Status"]  # messages
+__all__ += ["Cancel", "Done", "Failure", "Restart", "Result", "Retry", "Status"]  # messages
 __all__ += ["Cancelled", "Failed", "Misfit", "Timeout"]  # exceptions

@@ -85,18 +85,30 @@ class Retry:
     new_key: bool = False
     """Gives that step another key, for a service that remembers its refusal."""
     force: bool = False
-    """Also if the run has undone steps, is done, or has got a Cancel that did not end it."""
+    """Also if the run is done, or has got a Cancel that did not end it. Nothing retries a run past a compensation: see Restart."""
     run: str = ""
     """With epoch, it names the history that is meant, so that the same message again does nothing."""
     epoch: int = 0
     # It is unset by default, so that a Retry which a workflow sends has the bytes that stored journals expect.
     accept_key_change: Any = field(default=msgspec.UNSET, repr=False, kw_only=True)
-    """True lets a run with numbered versions go on although a fix may give an attempted step another key."""
+    """True lets the run go on although an attempted step may get another request, and so another key."""
 
 
 # Pickles name the module of a class, and each version has to read them.
 Retry.__module__ = f"{__package__}._journal"
 sys.modules[Retry.__module__] = sys.modules[__name__]
+
+
+@typename("statefun.workflow/Restart")
+@dataclass
+class Restart:
+    """Begins a new run from the start of a failed or cancelled one. All steps get new keys, and its child workflows run again."""
+
+    force: bool = False
+    """Also if a compensation has not succeeded, and in the cases of Retry.force."""
+    run: str = ""
+    """With epoch, it names the history that is meant, so that the same message again does nothing."""
+    epoch: int = 0
 
 
 @typename("statefun.workflow/Result")

@@ -8,11 +8,9 @@ from __future__ import annotations
 
 import dataclasses
 import enum
-import re
 from collections.abc import Callable, Container, Iterable, Iterator
 from decimal import Decimal
 from functools import lru_cache, reduce
-from itertools import islice
 from operator import methodcaller, xor
 from types import NoneType
 from typing import Any
@@ -38,9 +36,6 @@ _SCALARS = frozenset((str, int, float, bool, NoneType))
 _text_json = msgspec.json.Encoder(enc_hook=str).encode
 _LONGEST_TEXT = 200
 _MOST_FIELDS = 16
-_MOST_WORDS = 256
-_ALL_MARKS = range(1 << 64)
-_WORD = re.compile(r"[^\s/?&=:,]+")
 _NUMBERS = frozenset((int, bool, float, Decimal, UUID))
 # The fields that the SDK's own messages have gained. No digest covers them, because stored journals have digests without them.
 _ADDED_FIELDS = ((Retry, "accept_key_change"),)
@@ -65,19 +60,6 @@ def _text(value: Any) -> str:
     if type(value) is int:
         return hex(value)  # str refuses very large numbers
     return str(value) if type(value) in _NUMBERS or isinstance(value, enum.Enum) else ""
-
-
-def words_of(value: Any) -> set[str]:
-    """The first texts and numbers within a value, without defaults. Texts are split, so that the id in a path is a word."""
-    return set(islice(_words(_Walk(_ALL_MARKS).form(value)), _MOST_WORDS))
-
-
-def _words(form: Any) -> Iterator[str]:
-    if isinstance(form, dict | list):
-        for each in form.values() if isinstance(form, dict) else form:
-            yield from _words(each)
-    elif type(form) is not bool:
-        yield from _WORD.findall(_text(form) if type(form) is not int or form.bit_length() > 256 else str(form))
 
 
 def digest_of(value: Any, rules: Rules) -> str:

@@ -4,7 +4,7 @@
 STEP_BYTES = 112  # a step, without its name and its result
 UUID_CHECKSUM_BYTES = 20
 
-SPENT_KEYS = 50_000  # the compensations that all retries of a run have forgotten, at about 100 bytes each
+SPENT_KEYS = 50_000  # the steps that all retries of a run have forgotten, at about 100 bytes each
 CALLERS_BYTES = 64 << 10
 CALLERS = 128  # each caller gets the result, and the worker takes an answer of 32 MiB
 MESSAGE_BYTES = 128 << 10  # a start, a signal, a result, or the value of wf.show

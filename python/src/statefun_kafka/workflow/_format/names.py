@@ -49,13 +49,6 @@ class StepName(msgspec.Struct, frozen=True, gc=False):
             return cls(kind, *rest.rsplit(" ", 1))
         return cls(kind, *rest.split(" ", 1)) if kind in ("request", "publish") else cls(kind, rest)
 
-    def function_and_id(self) -> tuple[tuple[str, ...], str]:
-        """What all uses of a function or a service have in common, and the id if this use goes to an address."""
-        if self.kind not in ("call", "send"):
-            return (self.kind, self.target), ""
-        parts = self.target.split("/", 2)
-        return (self.kind, *parts[:2], self.detail), "".join(parts[2:])
-
 
 def handler_of(key: str) -> str:
     """An Entry.key up to its first block, such as "2.1 except ". It is empty if the key has no block."""

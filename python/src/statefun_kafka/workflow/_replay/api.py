@@ -23,7 +23,7 @@ from ..._app.types import as_message
 from ..._wire.protobuf import function_head
 from .._cpython.discarded import warn_if_discarded
 from .._definition import Code, Definition, SameSteps
-from .._format.journal import AGAIN, digest
+from .._format.journal import AGAIN, ANEW, digest
 from .._format.names import StepName
 from .._format.values import kinds_of, name_of, pack
 from .._messages import Cancel, Status, Timeout
@@ -151,6 +151,8 @@ class Workflow:
         called = self._app._functions.get(to.head if isinstance(to, Function) else function_head(str(to)))
         if isinstance(called, Definition) and called.is_numbered_start(message):
             headers[VERSION] = str(called.version)
+        if anew := self._run.recorder.journal.anew:
+            headers[ANEW] = anew
         ctx.send(to, id, message, headers=headers)
 
     def run(self, step: StepFunction[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Step[T]:

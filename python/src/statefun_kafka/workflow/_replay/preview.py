@@ -41,20 +41,27 @@ class _Use(NamedTuple):
 class Preview:
     """The ways of one version from the cut of a retry. The way that comes to most of the attempted steps decides."""
 
-    def __init__(self, definition: Definition, id: str, history: Journal, journal: Journal, version: Version) -> None:
+    def __init__(self, definition: Definition, id: str, history: Journal, journal: Journal, version: Version, *, is_late: bool = False) -> None:
+        """With is_late, the results that the history lacks come at another time, which shows the values that depend on wf.now()."""
         self._follow = partial(_Way, definition, id, history, journal, version)
         self._ways: list[_Way] = []
         waiting: list[Choices] = [{}]
         while waiting and len(self._ways) < _MOST_WAYS and sum(each.steps for each in self._ways) < _MOST_STEPS:
-            self._ways.append(way := self._follow(waiting.pop()))
+            self._ways.append(way := self._follow(waiting.pop(), _LATER if is_late else 0))
             # A way that has ended early has most likely ended at its last question.
             waiting = [*waiting, *way.forks()] if way.unreached else [*way.forks(), *waiting]
         self._best = min(self._ways, key=lambda way: (len(way.unreached), -len(way.found)))
         self.moves, self.unreached = self._best.moves, self._best.unreached
+        # A fix may change the arguments of the failed step, which keeps its key. Any other step gets a new one.
+        self.edited = [each for each in self._best.edited.values() if each.index >= len(journal.steps)]
+
+    def may_miss(self) -> list[Entry]:
+        """The attempted steps that the code does not reach on one of its ways."""
+        return [each for way in self._ways for each in way.unreached]
 
     def unplaced(self) -> list[str]:
-        """The attempted steps that the code does not reach, or that another use of their function may have replaced."""
-        entries = [*self.unreached, *(each for way in self._ways for each in way.contested()), *(self.lookalike() or ())[:1]]
+        """The attempted steps that the code does not reach, gives other values, or may have replaced by another use of their function."""
+        entries = [*self.unreached, *self.edited, *(each for way in self._ways for each in way.contested()), *(self.lookalike() or ())[:1]]
         return list(dict.fromkeys(each.name for each in entries))
 
     def unproven(self) -> list[str]:
@@ -104,8 +111,8 @@ class _Way:
             run.scheduler.close()
         self.moves = self._find_moves()  # the old place for each new one
         self.unreached = [each for place, each in attempted.items() if place in self._missing and place not in self.new]
-        self._edited = {place: each for place, each in attempted.items() if place in self._missing and place in self.new}
-        self.hidden = [*self.unreached, *self._edited.values()] if is_blocked else []
+        self.edited = {place: each for place, each in attempted.items() if place in self._missing and place in self.new}
+        self.hidden = [*self.unreached, *self.edited.values()] if is_blocked else []
         places = {place: place for place in self.unchanged} | {old: new for new, old in self.moves.items()}
         self.found = {old: (each, places[old]) for old, each in attempted.items() if old in places}  # with the places that they have now
         self.steps = len(self._asked)
@@ -113,7 +120,7 @@ class _Way:
     def contested(self) -> list[Entry]:
         """The attempted steps with other values whose function has a new use. Either use may be the attempted one."""
         added = {name for place, use in self.new.items() if place not in self._old for name in (use.name, self._functions.get(place))}
-        return [each for place, each in self._edited.items() if self.new[place].name in added]
+        return [each for place, each in self.edited.items() if self.new[place].name in added]
 
     def forks(self) -> Iterator[Choices]:
         """The ways that leave this one after its last choice, and before it has come to all attempted steps."""
@@ -191,7 +198,7 @@ class _Way:
 def _attempted(history: Journal, journal: Journal) -> dict[str, Entry]:
     """The effects that a retry may repeat. What the run has done because of its failure is not among them."""
     failures = [each.done for each in history.steps if history.end and each.name == history.end.step and each.done]
-    failure, cancel = min(failures, default=_UNKNOWN), min(history.cancels(), default=_UNKNOWN)
+    failure, cancel = min(failures, default=_UNKNOWN), min({*history.cancels()} - {*journal.cancels()}, default=_UNKNOWN)
     repeated = (each for each in history.steps if each.index >= len(journal.steps) or not journal.steps[each.index].done)
     begun = (each for each in repeated if each.has_effect() and not each.left and (each.round or not each.held))
     return {each.place(): each for each in begun if each.turn < cancel and (each.turn < failure or each.retry)}

@@ -31,6 +31,7 @@ class StepRecord(msgspec.Struct, eq=False):
     done: int = 0  # Entry.done, or -1 for an end that the journal does not have
     value: Any = None
     error: BaseException | None = None
+    raised_at: int = 0  # how many steps had begun when the code first got the error
     waiters: dict["Branch", None] = {}  # an ordered set
 
 

@@ -15,9 +15,9 @@ import msgspec
 from ..._app.messages import Answer
 from .._format.journal import KEEP, REPEAT, Entry, Journal
 from .._format.names import BranchPath
-from .._messages import Misfit
+from .._format.spent import KeyChooser
+from .._messages import Cancelled, Misfit
 from .cancellation import Expired
-from .compensations import Compensations
 from .recorder import Recorder
 from .records import Branch, StepRecord
 
@@ -28,11 +28,16 @@ class Reuse(msgspec.Struct):
     _recorder: Recorder
     _context: Context
     pending: list[tuple[int, int, Entry]] = []  # a heap, so that the results come in their old order
-    compensations: Compensations | None = None  # the keys from before a retry
+    _keys: KeyChooser | None = None
 
     def __post_init__(self) -> None:
         if spent := self._recorder.journal.spent:
-            self.compensations = Compensations(self._recorder, spent)
+            self._keys = KeyChooser(spent)
+
+    def note_key(self, index: int) -> None:
+        """Gives a new step the key that the same request has had before a retry, and no key of another request."""
+        if self._keys:
+            self._keys.begin(self._recorder.journal, index, is_new=not self._recorder.replaying)
 
     def takes(self, step: StepRecord) -> bool:
         """Whether a new step has had its effect before the retry. If so, it gets its old result when the code waits."""
@@ -97,6 +102,8 @@ class BranchFailures(msgspec.Struct):
         step, path = cause(error) or (results.get(max(results, default=0)), BranchPath())
         if step is not None and journal.rules().retry_keeps_branches:
             _mark(journal, steps, [(step, path), *filter(None, (cause(each.error) for each in self._raised.values()))])
+            is_cancel = any(isinstance(each, Cancelled) and not isinstance(each, Expired) for each in _chain(error))
+            _mark_compensations(journal, steps, [*filter(None, map(cause, _chain(error)))], is_cancel)
         return step.name if step else ""
 
 
@@ -125,6 +132,20 @@ def _mark(journal: Journal, steps: Mapping[str, StepRecord], failures: list[tupl
         has_succeeded = not entry.asks() or (entry.done and not _has_failed(steps[entry.name]))
         if has_succeeded and all(passed[branch] <= {gather} - {""} for branch, gather in path.levels()):
             entry.retry = KEEP
+
+
+def _mark_compensations(journal: Journal, steps: Mapping[str, StepRecord], failures: list[tuple[Entry, BranchPath]], is_cancel: bool) -> None:
+    """Code can note a failure, compensate behind its except block, and then raise. So any step behind that failure may compensate.
+
+    A step that began before the code awaited the failure cannot depend on it. Nor does a shielded step depend on a Cancel.
+    """
+    cancel = min(journal.cancels(), default=0) if is_cancel else 0
+    seen = [(entry, path, steps[entry.name].raised_at) for entry, path in failures if entry.name in steps and entry.done]
+    seen = [each for each in seen if each[0].has_failed() or each[0].kind() == "timeout"]
+    for number, step in enumerate(steps.values()):
+        if (entry := journal.steps[step.index]).has_key() and not entry.retry and not entry.compensates:
+            follows = (entry.turn >= each.done and number >= at and not path.is_beside(entry.path()) for each, path, at in seen)
+            entry.compensates = any(follows) or (0 < cancel <= entry.turn and not step.protected)
 
 
 def _has_failed(step: StepRecord) -> bool:
