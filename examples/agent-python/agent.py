@@ -43,7 +43,7 @@ def ask_model(messages: list[Any]) -> dict[str, Any]:
     return answer.choices[0].message.to_dict()
 
 
-@app.step
+@app.step(attempts=3)
 def ask_shop(path: str, body: dict[str, int]) -> str:
     request = Request(SHOP + path, json.dumps(body).encode(), {"Idempotency-Key": sf.step_key()})
     with urlopen(request, timeout=10) as response:

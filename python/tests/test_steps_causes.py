@@ -13,7 +13,7 @@ NAMESAKE = type("OSError", (Exception,), {"__module__": "library.errors"})
 def program(*, by_child):
     app = sf.App("t")
 
-    @app.step
+    @app.step(attempts=3)
     def save() -> None:
         raise ConnectionError("refused")
 

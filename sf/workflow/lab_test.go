@@ -25,7 +25,7 @@ type (
 // A Flow is a workflow whose code each test writes.
 type Flow struct {
 	Code   script                        `state:"-"`
-	Work   workflow.Step[string, string] `step:"work"`
+	Work   workflow.Step[string, string] `step:"work,attempts=3"`
 	Export workflow.Step[string, string] `step:"export,cancellable"`
 	Note   workflow.Signal[Note]
 	Part   workflow.Child[Part, Go, string]
@@ -46,7 +46,7 @@ func (f *Flow) do(ctx *workflow.Context, what, undo string) error {
 
 // A Part is a child that works, and then sleeps for an hour.
 type Part struct {
-	Work workflow.Step[string, string] `step:"work"`
+	Work workflow.Step[string, string] `step:"work,attempts=3"`
 }
 
 func (p *Part) Run(ctx *workflow.Context, g Go) (string, error) {

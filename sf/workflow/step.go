@@ -17,7 +17,7 @@ import (
 // The tag has the name of the step, which stands in journals and in keys, and may have options, as in
 // `step:"charge,attempts=5,timeout=30s"`:
 //
-//	attempts=3        how often the function may fail
+//	attempts=N        how often the function may fail; by default, until it succeeds or returns a [NewError]
 //	pause=1s          the time after the first failure, which doubles with each further one
 //	longestPause=1m   the limit of that time
 //	timeout=10m       the deadline of one attempt

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"reflect"
 	"regexp"
 	"slices"
@@ -74,7 +75,7 @@ func (d *declaration) readStepTag(field, tag string) *runs.Step {
 	options := strings.Split(tag, ",")
 	s := &runs.Step{
 		Step:     steps.Step{Namespace: d.App().Name, Name: options[0], Timeout: 10 * time.Minute, Concurrent: 100, Losses: 5},
-		Attempts: 3, Pause: time.Second,
+		Attempts: math.MaxInt, Pause: time.Second,
 	}
 	numbers := map[string]*int{"attempts": &s.Attempts, "concurrent": &s.Concurrent, "losses": &s.Losses}
 	times := map[string]*time.Duration{"timeout": &s.Timeout, "pause": &s.Pause, "longestPause": &s.LongestPause}
