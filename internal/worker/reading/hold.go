@@ -158,10 +158,10 @@ func (rs *Readers) IsFullOf(fn protocol.TypeName) bool {
 // the client has fetched ahead. A source that is paused lost that, and would wait when it is let go until the broker has answered
 // for the others. So a source whose functions have too much is set aside, to a reader of its own kind.
 func (rs *Readers) holdFor(f *Feed, why Reason, mixed bool) {
-	f.waits = why
-	if f.IsMailbox() && why == NoReason {
+	if f.IsMailbox() && f.waits != NoReason && why == NoReason {
 		f.Task.Ordering.MailboxResumes(time.Now().UnixMilli())
 	}
+	f.waits = why
 	forMemory := why == BudgetUsed && !f.IsMailbox()
 	if forMemory && mixed && f.reader.kind != ofAside {
 		rs.setAside(f)

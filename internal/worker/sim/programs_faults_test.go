@@ -18,6 +18,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/lab"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/programs"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
