@@ -23,7 +23,7 @@ import (
 //
 // Unread messages of the mailbox become pending rows behind those of their address. As messages of the new mailbox they could
 // be overtaken: a record that crossed to its address from an ingress partition of another owner may find its successors in
-// an ingress partition of the same owner now, which are read beside the mailbox. By time they become held messages (bytime.go).
+// an ingress partition of the same owner now, which are read beside the mailbox. Some become held messages (held.go).
 
 // rowStore is what is read of a store.
 type rowStore interface {

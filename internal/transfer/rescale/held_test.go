@@ -11,10 +11,22 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/task"
+	"github.com/statefun-kafka/statefun-kafka/internal/task/timers"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
 func TestByTimeUnreadMessagesWaitForTheirTimesAndKeepTheOrderOfTheirSenders(t *testing.T) {
+	c := Config{Module: &module.Module{Application: module.Application{BacklogOrder: module.BacklogOrderTime}}}
+	expectHeld(t, &c, 0, "pending", "held-message 2 at 200", "token", "held-message 1 at 500", "held-message 3 at 500", "token")
+}
+
+func TestByArrivalUnreadMessagesFollowTheHeldOnesOfTheirSenders(t *testing.T) {
+	expectHeld(t, &Config{}, 700, "pending", "pending", "held-message 1 at 700", "held-message 3 at 700", "token")
+}
+
+// expectHeld has unread messages of the senders x and y. Unless heldUpTo is 0, x has had a message held.
+func expectHeld(t *testing.T, c *Config, heldUpTo int64, want ...string) {
+	t.Helper()
 	store, err := state.Open(state.Options{Dir: "state", FS: vfs.NewMem(), ApplicationID: "app"})
 	if err != nil {
 		t.Fatal(err)
@@ -27,10 +39,13 @@ func TestByTimeUnreadMessagesWaitForTheirTimesAndKeepTheOrderOfTheirSenders(t *t
 		return state.Row{Key: state.PendingKey(to, seq), Value: state.AppendPending(nil, state.Pending{Arrived: time.UnixMilli(millis), Envelope: envelope})}
 	}
 	rows := []state.Row{pending(1, "x", 900), pending(unreadSeq|1, "x", 500), pending(unreadSeq|2, "y", 200), pending(unreadSeq|3, "x", 100)}
+	if heldUpTo > 0 {
+		token := string(timers.SenderOf(to.Type, to.Type.Namespace, to.Type.Name, "x"))
+		rows = append(rows, state.Row{Key: state.TokenKey(to.ID, token), Value: state.AppendToken(nil, state.Token{FireAtMs: heldUpTo, Seq: 2})})
+	}
 	if err := store.Apply([]state.Change{{Rows: rows}}); err != nil {
 		t.Fatal(err)
 	}
-	c := Config{Module: &module.Module{Application: module.Application{BacklogOrder: module.BacklogOrderTime}}}
 	if err := c.holdUnread(store, 1); err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +61,6 @@ func TestByTimeUnreadMessagesWaitForTheirTimesAndKeepTheOrderOfTheirSenders(t *t
 	if err := w.walk(); err != nil {
 		t.Fatal(err)
 	}
-	want := []string{"pending", "held-message 2 at 200", "token", "held-message 1 at 500", "held-message 3 at 500", "token"}
 	if !slices.Equal(got, want) {
 		t.Errorf("the rows are %q, want %q", got, want)
 	}

@@ -14,17 +14,16 @@ import (
 )
 
 // holdUnread makes held messages of the unread ones, if the application goes by time. As pending rows
-// they would come before all records and timers, however late they are.
+// they would come before all records and timers, however late they are. By arrival it does so
+// only behind a held message of the same sender, which they must not overtake.
 func (c *Config) holdUnread(store *state.Store, partitions int32) error {
-	if c.Module == nil || c.Module.Application.BacklogOrder != module.BacklogOrderTime {
-		return nil
-	}
+	byTime := c.Module != nil && c.Module.Application.BacklogOrder == module.BacklogOrderTime
 	for p := range partitions {
 		at, _, err := store.Position(p)
 		if err != nil {
 			return err
 		}
-		h := holding{batch: batch{store: store, Change: state.Change{Partition: p, Position: at}}}
+		h := holding{byTime: byTime, batch: batch{store: store, Change: state.Change{Partition: p, Position: at}}}
 		from, to := state.PrefixRange([]byte{state.KindPending})
 		if err := cmp.Or(store.Scan(p, from, to, 0, h.hold), h.end()); err != nil {
 			return err
@@ -36,6 +35,7 @@ func (c *Config) holdUnread(store *state.Store, partitions int32) error {
 // holding goes through the pending rows of a partition, in which those of an address lie together.
 type holding struct {
 	batch
+	byTime  bool
 	address []byte
 	last    map[timers.Sender]int64 // the date of each sender's last held message for that address
 }
@@ -62,6 +62,9 @@ func (h *holding) hold(key, value []byte) error {
 		if h.last[sender], err = h.dateOfToken(tokenKey); err != nil {
 			return err
 		}
+	}
+	if !h.byTime && h.last[sender] == 0 {
+		return nil
 	}
 	date := max(row.Arrived.UnixMilli(), h.last[sender]) // A sender's messages keep their order.
 	h.last[sender] = date
