@@ -54,12 +54,13 @@ type replay struct {
 	cause   map[int]int  // the act that has sent an act
 	isTimer map[int]bool // by the numbers of the acts
 	times   map[int]Period
+	open    map[int]bool // the acts whose times are being found
 }
 
 // CheckHistory holds results that have passed Audit to the rules of the order of arrival. No timer or
 // expiry overtakes an earlier message, no later message overtakes one, and each sender's order is kept.
 func (p *Program) CheckHistory(got Results, h *History) error {
-	r := replay{p, h, got, map[int]int{}, map[int]bool{}, map[int]Period{}}
+	r := replay{p, h, got, map[int]int{}, map[int]bool{}, map[int]Period{}, map[int]bool{}}
 	for number, a := range p.Acts {
 		r.cause[a.Next], r.cause[a.Timer], r.isTimer[a.Timer] = number, number, true
 	}
@@ -98,11 +99,20 @@ func (r *replay) sender(act int) string {
 // of a timer, or the time of the cause. It ends later where the manual lets a timer overtake the message.
 func (r *replay) timeOf(act int) Period {
 	t, known := r.times[act]
-	if !known {
+	if !known && !r.open[act] {
+		r.open[act] = true
 		t = r.findTime(act)
-		r.times[act] = t
+		r.times[act], r.open[act] = t, false
 	}
 	return t
+}
+
+// stemsFromOpen reports whether the time of an act depends on one that is being found, as through a page or a repeated call.
+func (r *replay) stemsFromOpen(act int) bool {
+	for act != 0 && !r.open[act] {
+		act = r.cause[act]
+	}
+	return act != 0
 }
 
 func (r *replay) findTime(act int) (t Period) {
@@ -144,7 +154,7 @@ func (r *replay) earliestBeside(act int, at time.Time) time.Time {
 	for found := []int{act}; len(found) > 0; found = found[1:] {
 		for i, other := range came {
 			isLater := other != 0 && !r.Acts[other].Page && r.Ended(r.Program, other).After(r.Ended(r.Program, act))
-			if other == 0 || other == act || isLater || !r.Shares(r.Program, other, found[0]) {
+			if other == 0 || other == act || isLater || r.stemsFromOpen(other) || !r.Shares(r.Program, other, found[0]) {
 				continue
 			}
 			if came[i] = 0; r.Acts[other].Page { // Its next page has the time of an earlier call.
