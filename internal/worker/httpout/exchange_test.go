@@ -291,6 +291,24 @@ func TestAStepThatOnlyFailsOrIsRefusedIsATrouble(t *testing.T) {
 	}
 }
 
+func TestARunWhoseStepKeepsFailingIsATroubleWhileOthersSucceed(t *testing.T) {
+	withStep(t, whole(200, paid), func(l *stepLab) {
+		attempt := func(id, report string) {
+			l.becomes(whole(200, report))
+			l.send(id, stepRequest)
+			pass(2 * time.Second)
+		}
+		for range lastingAttempts {
+			l.expect("troubles of a few failures", l.troubles(), "")
+			attempt("poison", `{"took":1,"error":"KeyError: x"}`)
+			attempt("healthy", paid)
+		}
+		l.expect("troubles", l.troubles(), "step-fails: KeyError: x")
+		attempt("poison", paid)
+		l.expect("troubles after its success", l.troubles(), "")
+	})
+}
+
 func TestAGatewayThatHoldsAnswersIsNamedAndNotTrusted(t *testing.T) {
 	const report = `{"took":20000,"value":1}`
 	withStep(t, func(w http.ResponseWriter, r *http.Request) {

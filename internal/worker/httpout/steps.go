@@ -31,6 +31,9 @@ var stepKinds = []stepKind{stepSucceeded, stepFailed, stepError, stepBusy, stepR
 const (
 	// failedAttempts is how many attempts of a step have to fail in a row to be a trouble.
 	failedAttempts = 3
+	// lastingAttempts is that number for one run while others succeed, which takes half a minute by default.
+	// So many runs are watched, because one is enough for a trouble.
+	lastingAttempts, watchedRuns = 6, 1024
 	// stepFailedLately is how long that trouble outlasts the last failure. It is more than the longest
 	// default backoff.
 	stepFailedLately = 2 * time.Minute
@@ -49,10 +52,11 @@ const (
 type stepHistory struct {
 	attempts map[stepKind]prometheus.Counter
 	underWay map[*run]struct{}
-	failing  streak    // the failures and refusals since the last result
-	shared   streak    // the refusals by other code of the same version
-	timed    bool      // an attempt has run to its end
-	slowAt   time.Time // when the last slow attempt ended
+	failing  streak            // the failures and refusals since the last result
+	ofRuns   map[string]streak // likewise, by the id of the run
+	shared   streak            // the refusals by other code of the same version
+	timed    bool              // an attempt has run to its end
+	slowAt   time.Time         // when the last slow attempt ended
 
 	gatewayHolds atomic.Bool // the head of the last long attempt came with its report
 	held         streak      // those attempts, and the losses after a probe that was held back
@@ -63,7 +67,7 @@ type stepHistory struct {
 func (s *Service) IsStep() bool { return strings.HasPrefix(s.Egress.ID.Name, "step.") }
 
 func (s *Service) newStepHistory() *stepHistory {
-	h := &stepHistory{attempts: map[stepKind]prometheus.Counter{}, underWay: map[*run]struct{}{}}
+	h := &stepHistory{attempts: map[stepKind]prometheus.Counter{}, underWay: map[*run]struct{}{}, ofRuns: map[string]streak{}}
 	for _, kind := range stepKinds { // An alert sees the first failure only if the series had a 0 before.
 		h.attempts[kind] = s.Metrics.steps.WithLabelValues(s.Egress.ID.String(), string(kind))
 	}
@@ -143,7 +147,7 @@ func (h *stepHistory) attempted(r *run, o *outcome, now time.Time) {
 }
 
 // finished notes what a run is told. A loss that the worker repeats is no failure of the step.
-func (h *stepHistory) finished(o *outcome, now time.Time) {
+func (h *stepHistory) finished(from string, o *outcome, now time.Time) {
 	if o.step.kind == stepRefused && workflow.SharesVersion(o.why) {
 		if now.Sub(h.shared.latest) >= sharedLately {
 			h.shared = streak{}
@@ -153,8 +157,13 @@ func (h *stepHistory) finished(o *outcome, now time.Time) {
 	switch o.step.kind {
 	case stepSucceeded, stepFailed:
 		h.failing = streak{}
+		delete(h.ofRuns, from)
 	case stepError, stepRefused, stepLost:
 		h.failing.extend(o, now)
+		if f, isWatched := h.ofRuns[from]; isWatched || len(h.ofRuns) < watchedRuns {
+			f.extend(o, now)
+			h.ofRuns[from] = f
+		}
 	}
 }
 
@@ -164,7 +173,16 @@ func (h *stepHistory) troubles(found map[Reason]Trouble, now time.Time) {
 		delete(found, ReasonFailing)
 		found[ReasonStepRefused] = Trouble{Since: f.since, Requests: f.requests, Detail: f.last.why}
 	}
-	if f := &h.failing; f.requests >= failedAttempts && now.Sub(f.since) >= moment && now.Sub(f.latest) < stepFailedLately {
+	f := h.failing
+	for from, own := range h.ofRuns { // Without a limit of attempts, nothing else tells of a run that fails alone.
+		switch {
+		case now.Sub(own.latest) >= stepFailedLately:
+			delete(h.ofRuns, from)
+		case own.requests >= lastingAttempts && (f.requests < failedAttempts || own.since.Before(f.since)):
+			f = own
+		}
+	}
+	if f.requests >= failedAttempts && now.Sub(f.since) >= moment && now.Sub(f.latest) < stepFailedLately {
 		reason := ReasonStepFails
 		if f.last.step.kind == stepRefused {
 			reason = ReasonStepRefused
