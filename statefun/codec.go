@@ -43,7 +43,7 @@ func NewType[T any](name TypeName, codec Codec[T]) Type[T] {
 // "1200" and 1200.0 for an integer, "NaN" for a float, a date for a [time.Time], "1.5s" for a [time.Duration]. A number that would have
 // to be rounded makes the message invalid. In a value of type any, such a number is a [json.Number]. The page docs/reference/json.md has all rules.
 //
-// A [Handler] warns of each field that JSON would lose, such as an unexported one without `json:"-"`.
+// A [Handler] refuses a state with a field that JSON would lose, such as an unexported one without `json:"-"`. In a message, it warns.
 func JSON[T any](name TypeName) Type[T] {
 	declared.JSON(string(name), reflect.TypeFor[T]())
 	return NewType[T](name, jsonCodec[T]{plain: plainjson.Of(reflect.TypeFor[T]())})

@@ -45,6 +45,9 @@ func (f *Function) check() error {
 		if err := spec.check(); err != nil {
 			faults = append(faults, err)
 		}
+		if _, isWindow := s.(windowMark); !isWindow {
+			faults = append(faults, spec.losses())
+		}
 		again := func(other State) bool { return !isNilState(other) && other.spec().name == spec.name }
 		if slices.IndexFunc(f.States, again) < i {
 			faults = append(faults, fmt.Errorf("state %q is declared twice", spec.name))
@@ -90,10 +93,24 @@ func On[T any](t Type[T], invoke func(ctx *Context, value T) error) Case {
 // Otherwise is the case of all types that no other case takes.
 func Otherwise(invoke func(ctx *Context, m Message) error) Case { return Case{invoke: invoke} }
 
+// refuseRivals fails the calls for a type name that two cases have. The first would read a refund as a payment.
+func refuseRivals(cases []Case) []Case {
+	cases = slices.Clone(cases)
+	for i, c := range cases {
+		if first := slices.IndexFunc(cases, func(other Case) bool { return other.typename == c.typename }); first < i && c.typename != "" {
+			cases[first].invoke = func(*Context, Message) error {
+				return fmt.Errorf("the cases %d and %d of ByType both take %s: give each type its own name and one case", first+1, i+1, c.typename)
+			}
+		}
+	}
+	return cases
+}
+
 // ByType makes an Invoke that calls the first case for the type of the message. A message of another type is invalid:
 // see [InvalidMessageError].
 func ByType(cases ...Case) func(ctx *Context, m Message) error {
 	warnOfCases(cases)
+	cases = refuseRivals(cases)
 	known := make([]string, 0, len(cases))
 	for _, c := range cases {
 		if c.typename != "" {

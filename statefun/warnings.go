@@ -108,13 +108,21 @@ func (f *Function) warnings() (found []warning) {
 }
 
 func (s *stateSpec) warnings() (texts []string) {
-	if s.json != nil {
-		texts = jsontype.OfState(s.json)
-	}
 	if s.asMap != nil && s.asMap.nilPrefetch {
 		texts = append(texts, fmt.Sprintf("WithPrefetch of the map %s has no function: give it one, or declare the map itself", s.name))
 	}
 	return texts
+}
+
+// losses names what JSON would not keep of a state.
+func (s *stateSpec) losses() error {
+	if s.json == nil {
+		return nil
+	}
+	if texts := jsontype.OfState(s.json); len(texts) > 0 {
+		return fmt.Errorf("state %q: %s", s.name, strings.Join(texts, "; "))
+	}
+	return nil
 }
 
 const noFunction = "has no function: give it one"

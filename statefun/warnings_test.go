@@ -40,13 +40,9 @@ func newTestLog(t *testing.T) *testLog {
 
 type lowerCase struct{ cents int }
 
-func TestEachWayToRunAFunctionNamesALostFieldOnce(t *testing.T) {
-	state := statefun.ValueOf("account", statefun.JSON[lowerCase]("t/Account"))
-	invoke := func(ctx *statefun.Context, _ statefun.Message) error {
-		state.Set(ctx, lowerCase{cents: 5})
-		return nil
-	}
-	const want = "function example/f: JSON loses the field cents of statefun_test.lowerCase"
+func TestEachWayToRunAFunctionNamesAMistakeOnce(t *testing.T) {
+	state := statefun.MapOf("m", statefun.Int64).WithPrefetch(nil)
+	const want = "function example/f: WithPrefetch of the map m has no function"
 	for name, start := range map[string]func(*statefun.Handler){
 		"embedded": func(h *statefun.Handler) { statefun.InProcess(h) },
 		"own server": func(h *statefun.Handler) {
@@ -65,18 +61,37 @@ func TestEachWayToRunAFunctionNamesALostFieldOnce(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var lines bytes.Buffer
-			h := handler(t, invoke, state)
+			h := handler(t, nothing, state)
 			h.Logger, h.Timeout = slog.New(slog.NewTextHandler(&lines, nil)), 30
 			start(h)
 			mustContain(t, lines.String(), want, "Handler.Timeout is only 30ns: give it a unit, as in 30 * time.Second")
 		})
 	}
-	for _, states := range [][]statefun.State{{state}, nil} {
-		log := newTestLog(t)
-		h := statefuntest.New(log, statefun.Function{Type: "example/f", States: states, Invoke: invoke})
-		h.Send(statefun.TypeName("example/f").At("a"), statefun.Bool.Of(true))
-		mustContain(t, log.text, want)
+}
+
+func TestAStateThatWouldLoseAFieldIsRefused(t *testing.T) {
+	const want = "JSON loses the field cents of statefun_test.lowerCase"
+	state := statefun.ValueOf("account", statefun.JSON[lowerCase]("t/Account"))
+	for _, s := range []statefun.State{state, statefun.MapOf("m", statefun.JSON[[]lowerCase]("t/Accounts"))} {
+		_, err := statefun.NewHandler(statefun.Function{Type: "t/f", Invoke: nothing, States: []statefun.State{s}})
+		mustContain(t, fmt.Sprint(err), want)
 	}
+	undeclared := handler(t, func(ctx *statefun.Context, _ statefun.Message) error {
+		state.Set(ctx, lowerCase{cents: 5})
+		return nil
+	})
+	_, err := undeclared.Invoke(t.Context(), oneMessage(t))
+	mustContain(t, fmt.Sprint(err), want)
+}
+
+func TestAMessageForTwoCasesFailsItsCall(t *testing.T) {
+	h := handler(t, func(ctx *statefun.Context, m statefun.Message) error {
+		c := statefun.On(statefun.Bytes(m.Type()), func(*statefun.Context, []byte) error { return nil })
+		return statefun.ByType(c, c)(ctx, m)
+	})
+	_, err := h.Invoke(t.Context(), oneMessage(t))
+	mustContain(t, fmt.Sprint(err), "the cases 1 and 2 of ByType both take")
+	declared.Take()
 }
 
 func TestAWrongDeclarationIsNamedAtTheStart(t *testing.T) {
@@ -88,9 +103,6 @@ func TestAWrongDeclarationIsNamedAtTheStart(t *testing.T) {
 		return statefun.Function{Type: "t/f", States: []statefun.State{s}, Invoke: nothing}
 	}
 	for want, declare := range map[string]func() statefun.Function{
-		"JSON loses the field cents": func() statefun.Function {
-			return with(statefun.MapOf("m", statefun.JSON[[]lowerCase]("t/Accounts")))
-		},
 		"which has keys of the type float64": func() statefun.Function {
 			return tipWindows(func(*map[float64]int, hourlyTips) error { return nil })
 		},
