@@ -81,7 +81,8 @@ def post(handler, body, content_type=b"application/octet-stream"):
     async def send(event):
         sent.append(event)
 
-    asyncio.run(sf.asgi(handler)({"type": "http", "method": "POST", "headers": [(b"content-type", content_type)]}, receive, send))
+    scope = {"type": "http", "method": "POST", "headers": [(b"content-type", content_type)]}
+    asyncio.run(sf.asgi(handler, open=True)(scope, receive, send))
     return sent[0]["status"], b"".join(each["body"] for each in sent[1:])
 
 

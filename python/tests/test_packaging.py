@@ -17,6 +17,6 @@ def test_the_tags_of_a_wheel_are_sorted():
 
 def test_the_application_can_be_a_route():
     """Starlette calls a function or a method with a request, and any other object by ASGI. Servers look at its __call__."""
-    application = sf.asgi(sf.App("test"))
+    application = sf.asgi(sf.App("test"), open=True)
     assert not inspect.isroutine(application)
     assert inspect.iscoroutinefunction(type(application).__call__)

@@ -344,7 +344,7 @@ def test_a_server_for_asgi_serves_the_functions():
         async def send(event):
             sent.append(event)
 
-        await asgi(app)({"type": "http", "method": method, "headers": [(b"content-type", kind)]}, receive, send)
+        await asgi(app, open=True)({"type": "http", "method": method, "headers": [(b"content-type", kind)]}, receive, send)
         return sent[0]["status"], b"".join(event["body"] for event in sent[1:])
 
     plain = play(run("POST", call("wait"), b"application/octet-stream"))

@@ -70,12 +70,11 @@ def test_asgi_sends_the_digest_of_the_module_though_functions_are_declared_after
     assert json.loads(sent.get_nowait()["body"])["wiring"] == digest
 
 
-def test_asgi_warns_of_a_route_that_is_open_by_mistake(tmp_path, caplog):
+def test_asgi_refuses_a_route_that_is_open_by_mistake(tmp_path):
     (tokens := tmp_path / "tokens").write_text("t" * 40)
     sf.asgi(shop(), open=True)
     sf.asgi(shop(), token_file=tokens)
-    assert not caplog.text
-    sf.asgi(shop())
-    assert "token_file" in caplog.text
+    with pytest.raises(ValueError, match="give it token_file"):
+        sf.asgi(shop())
     with pytest.raises(ValueError, match="give one of them"):
         sf.asgi(shop(), token_file=tokens, open=True)
