@@ -101,7 +101,7 @@ def test_a_hook_can_replace_an_error_but_not_suppress_it(kind):
 
 @each_kind
 def test_a_hook_without_a_yield_fails_the_attempt_before_the_step_runs(kind):
-    app, _ = program(kind(down))
+    app, _ = program(kind(down), attempts=1)
     app.around_step(lambda: None)
     assert "has returned None: give it a yield" in out(play(app))[0]
 

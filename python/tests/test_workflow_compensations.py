@@ -52,7 +52,9 @@ class Agency:
 
         @app.workflow("child")
         async def child(wf: Workflow, depth: int) -> None:
-            await (wf.call(child, "grandchild", depth - 1, None) if depth else wf.run(steps["charge"], "500"))
+            if depth < 0:
+                await trip(wf, lambda action, what: wf.run(steps[action], what))
+            await (wf.call(child, "grandchild", depth - 1, None) if depth > 0 else wf.run(steps["charge"], "500"))
 
         return app
 
@@ -218,6 +220,21 @@ def test_a_step_behind_a_failure_that_is_awaited_late_is_no_compensation():
         await booking
 
     assert Agency(code, "book o-1").retry() == ["book o-1"]
+
+
+def test_a_refund_that_is_sent_before_the_code_raises_by_itself_is_not_forgotten():
+    async def code(wf, do):
+        if (await wf.request("agency", sf.Request(json="ship"))).status != 200:
+            wf.send("other/card", wf.id, "refund")
+            raise Failed("not shipped")
+
+    assert "may have undone" in Agency(code, "ship").preview()["refusal"]
+
+
+def test_a_restart_does_not_pass_by_the_failed_compensation_of_a_child():
+    agency = Agency(lambda wf, do: wf.call("t/child", "child", -1, None), "book Venice", "give_back Rome")
+    assert agency.restart() == []
+    assert '"run give_back" has not succeeded' in agency.kit.state("t/w", "x").history.end.reason
 
 
 def test_a_restart_runs_its_children_again_once_and_gets_no_signal_twice():

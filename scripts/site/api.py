@@ -20,7 +20,7 @@ TASKS = {
     "statefun_kafka.workflow": {
         "Write a workflow": "Workflow Step",
         "Handle failures": "Failed Timeout Cancelled",
-        "Exchange messages with a run": "Status Result Cancel Retry Done Failure",
+        "Exchange messages with a run": "Status Result Cancel Retry Restart Done Failure",
         "Change the code": "same_steps Misfit",
     },
     "statefun_kafka.client": {

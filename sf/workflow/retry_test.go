@@ -68,6 +68,15 @@ func TestARestartWaitsForAFailedCompensation(t *testing.T) {
 	expectError(t, l.Restart("flow", "a"), "has not succeeded")
 }
 
+func TestARestartDoesNotPassByTheFailedCompensationOfAChild(t *testing.T) {
+	l := newLab(t, func(f *Flow, ctx *workflow.Context) (string, error) { return f.Part.Run(ctx, "1", Go{"room"}) })
+	l.down["room"], l.down["undo room"] = errDeclined, errDeclined
+	l.start()
+	clear(l.down)
+	equal(t, l.Restart("flow", "a"), nil)
+	l.expect("failed", "room,undo room")
+}
+
 func TestARestartRunsAChildAgainOnce(t *testing.T) {
 	l := newLab(t, func(f *Flow, ctx *workflow.Context) (string, error) {
 		for range 2 {

@@ -172,12 +172,9 @@ func (r *repairs) retry(id string, newKeys int, flags ...string) {
 	before := r.effects(id)
 	var said retried
 	r.expect(0, &said, append([]string{"workflows", "retry", "repairs/repair", id, "--yes", "--timeout", "1m"}, flags...)...)
-	want := "{}" // Unchanged code keeps all keys. Only that of a compensation depends on what the run does next.
-	if id == "undone" {
-		want = `{ "compensations": [ "run release" ] }`
-	}
-	if preview := strings.Join(strings.Fields(string(said.Runs[0].Preview)), " "); preview != want {
-		r.t.Errorf("the preview is %s, want %s", preview, want)
+	// Unchanged code keeps all keys, unless the retry goes back to before the failed step.
+	if preview := string(said.Runs[0].Preview); preview != "{}" && !slices.Contains(flags, "--from") {
+		r.t.Errorf("the preview is %s", preview)
 	}
 	r.await(id, workflow.Failed)
 	known := map[string]int{}

@@ -9,7 +9,7 @@ import (
 var workflowStories = []story{
 	formatStory(withWorkflows, withWorkflows, 1),
 	formatStory(withSteps, 0, 2),
-	formatStory(withSpentKeys, 0, 4),
+	formatStory(withSpentKeys, withSpentKeys, 4),
 	runStory(withWorkflows, "py", "child", func(a *application, id string) { a.expect(id+" child", "asked") }, approve("py")),
 	runStory(withWorkflows, "py", "sleep", nil, nil),
 	paymentStory(withWorkflows, "py", "request"),
@@ -45,6 +45,7 @@ var workflowStories = []story{
 	failedRunStory(withSF, "sf"),
 	{ // The release has retried a run that had compensated, which from 0.9.0 on gives it format 4.
 		since: withSteps,
+		until: withSpentKeys,
 		store: func(a *application) {
 			a.begin("saga", "retried", "")
 			a.awaitPrinted([]string{"workflows", "show", "py/saga/retried", "--output=json"}, `"state": "failed"`)

@@ -58,11 +58,10 @@ func NewWorkflowsCancel(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cancel NAMESPACE/NAME/ID",
 		Short: "Cancel one run",
-		Long: `Cancel one run of a workflow in a running application. The command sends Cancel to the address, behind the messages that wait there, and
+		Long: `Cancel one run of a workflow. The command sends Cancel behind the messages that wait at the address, and
 watches the run. The workflow's code gets Cancelled, and may undo its steps. With --force none of its code runs, so nothing is undone, and
 the messages that fail before the Cancel become dead letters. The function and the id may also be two arguments.
 
-A second Cancel ends a sleep or a receive of a run that is undoing, except within a shield. It interrupts no other step.
 Without --force the command only watches if a Cancel waits
 for the run, or if the run has got one and you do not give --again. It sends none to a run that has not begun.
 
@@ -74,7 +73,7 @@ It exits with 8 if it cannot see how the run has ended, because the next start o
 	}
 	c.change.addWithoutAbandon(cmd.Flags())
 	cmd.Flags().BoolVar(&c.force, "force", false, "end the run without running its code, also if no version of the code fits it")
-	cmd.Flags().BoolVar(&c.again, "again", false, "send another Cancel to a run that is undoing its steps; it ends a sleep or a receive, but no other step")
+	cmd.Flags().BoolVar(&c.again, "again", false, "send another Cancel to a run that is undoing its steps; it ends only a sleep or a receive outside a shield")
 	cmd.Flags().DurationVar(&c.timeout, "timeout", 10*time.Second, "how long to wait for the run to end")
 	return admin.runCommand(p, cmd, func(ctx context.Context, s *session, at protocol.Address) error {
 		c.session, c.at = s, at

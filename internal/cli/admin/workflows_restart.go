@@ -19,8 +19,7 @@ func NewWorkflowsRestart(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restart [NAMESPACE/NAME/ID…]",
 		Short: "Begin failed or cancelled runs anew",
-		Long: `Begin a new run from the stored start, as after a refund. All steps get new idempotency keys, and child workflows run again. Signals
-that the old run has received do not come again. Runs are selected and watched as with workflows retry.`,
+		Long: `Begin a new run from the stored start, as after a refund. All steps and children run again, with new keys.`,
 		Example:           `  statefun-kafka workflows restart shop/order/17`,
 		ValidArgsFunction: admin.completeAddress(p),
 	}
@@ -29,7 +28,7 @@ that the old run has received do not come again. Runs are selected and watched a
 	r.change.addWithoutAbandon(flags)
 	flags.StringVar(&r.runName, "run", "", "an earlier failed run of a queue")
 	flags.BoolVar(&r.force, "force", false, "also after a failed compensation, or a failure and a Cancel")
-	flags.DurationVar(&r.timeout, "timeout", 10*time.Second, "how long to wait for the runs to begin")
+	flags.DurationVar(&r.timeout, "timeout", 10*time.Second, "how long to watch the runs")
 	return admin.command(p, cmd, func(ctx context.Context, s *session, args []string) error {
 		r.session = s
 		return r.run(ctx, args, slices.ContainsFunc(retryFilters, flags.Changed))

@@ -80,19 +80,11 @@ func NewWorkflowsRetry(p *cli.Program) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "retry [NAMESPACE/NAME/ID…]",
 		Short: "Run failed or cancelled runs again",
-		Long: `Run a failed or cancelled run again, from the step that failed, or else from its last step. The results of earlier steps stay, and later
-steps are forgotten. The command first says which steps will repeat. With its old idempotency key, a service that has done the work
-need not do it twice. Records that are published again are new records.
+		Long: `Run failed or cancelled runs again from their failed steps. Name addresses, or select runs as with workflows list. The command first says
+which steps will repeat, and whether their idempotency keys stay. After a compensation, use workflows restart.
 
-The command asks the deployed code whether the keys stay, and names each step whose key a fix may have changed. Such a retry needs
---accept-key-change, and so does a --from that repeats a step which has succeeded.
-
-No retry forgets a compensation: use workflows restart for such a run. A compensation that has failed can be retried.
-
-Name addresses, or select failed runs as with workflows list.
-
-The command succeeds when it has seen each run begin again. It does not wait for their ends, and a run may fail again. It exits with 7 if a
-run was not seen to begin within --timeout, or if some of several runs are refused.`,
+The command succeeds when it has seen each run begin again. A run may still fail. It exits with 7 if a run was not seen to begin
+within --timeout, or if some of several are refused.`,
 		Example: `  statefun-kafka workflows retry shop/order/17
   statefun-kafka workflows retry shop/order/17 --from 'run charge' --new-key
   statefun-kafka workflows retry --function shop/order --since 12h --dry-run`,
@@ -104,7 +96,7 @@ run was not seen to begin within --timeout, or if some of several runs are refus
 	flags.StringVar(&r.step, "from", "", "the step to begin at, by its name in workflows show")
 	flags.StringVar(&r.runName, "run", "", "an earlier failed run of a queue, by its name in workflows show")
 	flags.BoolVar(&r.newKey, "new-key", false, "give that step a new idempotency key, for a service that remembers its refusal")
-	flags.BoolVar(&r.acceptKeyChange, "accept-key-change", false, "retry although an attempted step may get another idempotency key")
+	flags.BoolVar(&r.acceptKeyChange, "accept-key-change", false, "retry although an attempted step may get another idempotency key, as with --from")
 	flags.BoolVar(&r.force, "force", false, "retry a run although it has failed and got a Cancel")
 	flags.DurationVar(&r.timeout, "timeout", 10*time.Second, "how long to wait for the runs to begin again")
 	return admin.command(p, cmd, func(ctx context.Context, s *session, args []string) error {

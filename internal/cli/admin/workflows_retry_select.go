@@ -21,7 +21,7 @@ func (r *retrying) addFilters(cmd *cobra.Command, p *cli.Program, admin *session
 	flags.StringVar(&f.prefix, "prefix", "", "only those whose id begins with this")
 	flags.StringVar(&f.state, "state", workflow.Failed, "only those in this state: failed or cancelled")
 	flags.StringVar(&f.reason, "reason", "", "only those whose reason contains this")
-	flags.Var(&f.from, "since", "only those that ended since then: 2h ago is 2h, or a time like 2026-01-31T12:00:00Z")
+	flags.Var(&f.from, "since", "only those that ended since then, such as 2h or 2026-01-31T12:00:00Z")
 	flags.Var(&f.to, "until", "only those that ended before then")
 	completeFlag(cmd, "function", func() []string { return admin.CompleteFunctions(cmd, p, "") })
 	completeFlag(cmd, "state", func() []string { return []string{workflow.Failed, workflow.Cancelled} })

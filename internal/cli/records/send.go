@@ -95,8 +95,7 @@ A record has the time at which it is sent, unless --timestamp or the field "time
 2026-03-01T09:30:00Z, or milliseconds since 1970. The topic's retention counts from that time. Kafka can store a record twice
 if its timestamp is a day old and its write is repeated, as after the restart of a broker.
 
-Workers run on the real clock, whatever the timestamp. To try another date, such as the first of a month,
-use the test kit of the Python or Go SDK, whose clock a test sets: see "Test your functions" in the manual.
+Workers run on the real clock. To try another date, use a test kit.
 
 If the topic's valueType is io.statefun.types/string, int, long, bool, float or double, the value is encoded as the SDKs
 expect it. Values of every other type are sent as text.

@@ -52,30 +52,26 @@ func NewWorkflows(p *cli.Program, subcommands ...*cobra.Command) *cobra.Command 
 	var w workflowsCommand
 	cmd := &cobra.Command{
 		Use:   "workflows [FILE]",
-		Short: "Group the runs of workflows by what they wait for; list, show, retry or cancel them",
+		Short: "Group the runs of workflows by what they wait for; list, show, retry, restart or cancel them",
 		Long: `Count the runs of workflows by function, version of the code, and what they wait for. Runs that have ended are counted by how they ended,
 for as long as their result is kept. Ids whose signals wait for a start are counted as not-started. Each group names its oldest run, and
 since when that waits or when it ended.
 
-The ids of addresses, the paths of requests and the numbers of repeated steps are left out, so that they do not split a group.
+Groups ignore the ids of addresses, the paths of requests and the numbers of repeated steps.
 
 With --admin on the command line, the workers read only the selected runs from their disks. FILE is a file of state export, or - for standard
 input. Without either, the whole changelog topic is read, so the application may be stopped. The command exits with 1 if a state of a workflow
 cannot be read, and with 7 if a worker does not answer.`,
 		Example: `  statefun-kafka workflows --module module.yaml
   statefun-kafka workflows states.jsonl --function shop/order
-  statefun-kafka workflows --admin http://worker-0:9090 --function shop/order
-  statefun-kafka workflows list --state failed --since 12h
-  statefun-kafka workflows show shop/order/17
-  statefun-kafka workflows retry shop/order/17
-  statefun-kafka workflows cancel shop/order/17`,
+  statefun-kafka workflows --admin http://worker-0:9090 --function shop/order`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			// The environment is not read yet. STATEFUN_ADMIN must not keep the command from reading the changelog of a stopped application.
 			w.asksWorkers = cmd.Flags().Changed("admin")
 			hasApplication := slices.ContainsFunc([]string{"module", "application-id", "brokers"}, cmd.Flags().Changed)
 			switch {
 			case len(args) > 1:
-				return fmt.Errorf("unknown command %q: want workflows show, workflows cancel, workflows list, workflows retry, or workflows with one FILE", args[0])
+				return fmt.Errorf("unknown command %q: want workflows show, workflows cancel, workflows list, workflows retry, workflows restart, or workflows with one FILE", args[0])
 			case w.asksWorkers && (hasApplication || len(args) == 1):
 				return errors.New("give --admin alone, without a file, a module or brokers")
 			case len(args) == 1 && hasApplication:

@@ -35,7 +35,7 @@ func cutHistory(h *journal, retry *wire.Retry) (*cut, error) {
 	goesOnUndoing := from >= 0 && strings.HasPrefix(h.Steps[from].Key, undoPrefix)
 	for _, e := range h.Steps {
 		hasSucceeded := e.hasRequest() && (e.isOneWay() || e.Done > 0 && !e.hasFailed())
-		if name != h.End.Step && hasSucceeded && !e.Undo && (e.Turn >= turn || e.Index == from) {
+		if name != h.End.Step && hasSucceeded && !e.Undo && (e.Turn >= turn || e.Index == from) && (e.Index != from || !retry.NewKey) {
 			c.redone = append(c.redone, e.Name)
 		}
 		switch isOpenAtCut := e.Done == 0 || e.Done >= turn; {

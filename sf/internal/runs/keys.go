@@ -16,7 +16,7 @@ import (
 //
 // After a retry the code can take another way, on which a place has another request. So a retry notes
 // what the keys of the steps that it forgets have stood for. Such a key goes only to the same request,
-// wherever that stands now, and no key ever names two different requests.
+// wherever that stands now.
 
 // mostSpent bounds the keys that all retries of a run have noted, at about 100 bytes each.
 const mostSpent = 50_000
@@ -87,6 +87,8 @@ func (j *journal) renew(oldKey, place string) {
 // undoDigits is the length of the digest by which the place of a compensation names its step.
 const undoDigits = 12
 
+var undoOfStep = regexp.MustCompile(fmt.Sprintf(`^%s[0-9a-f]{%d} `, undoPrefix, undoDigits))
+
 // undoPlace begins the places of the compensations of a step.
 func (j *journal) undoPlace(of *entry) string {
 	key := j.key(of)
@@ -129,7 +131,8 @@ func (k *keyring) assign(j *journal, e *entry, text string) {
 	switch old, isSpent := j.Spent.Keys[byPlace]; {
 	case len(free) > 0 && free[0] != byPlace:
 		e.OwnKey = free[0]
-	case old.undoes && e.Undo: // Its place names the step that it undoes, which must not be undone twice.
+	case old.undoes && undoOfStep.MatchString(e.place()) && !number.MatchString(e.place()):
+		// Its place names the step that it undoes, which must not be undone twice, even with another value.
 	case len(free) == 0 && isSpent:
 		e.OwnKey = "wf-" + digest(fmt.Sprintf("%s@%d %s", j.Run, j.Epoch, e.place()), 16)
 	}

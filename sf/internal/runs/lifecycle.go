@@ -50,6 +50,12 @@ func (a *address) takeStart(m statefun.Message) error {
 	if a.from != nil && !a.from.isWeb() {
 		j.Anew = header(m, wire.AnewHeader)
 	}
+	switch why, err := a.obstacleToAnew(j.Anew); {
+	case err != nil:
+		return err
+	case why != "":
+		return a.refuse(why, statusConflict)
+	}
 	isAnew := j.Anew != "" && a.j == nil && (a.end == nil || a.end.Anew != j.Anew)
 	switch hasFailed := last != nil && last.State == wire.Failed; {
 	case hasFailed && cmp.Or(last.First, last.Run) == j.Run:

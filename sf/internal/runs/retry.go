@@ -95,12 +95,35 @@ func (a *address) obstacleToRestart(restart *wire.Restart, h *journal) error {
 	if a.VersionFor(statefun.TypeName(h.Start.Type)) == 0 {
 		return fmt.Errorf("no version of the code starts with a %s", h.Start.Type)
 	}
-	for _, e := range h.Steps {
-		if e.Undo && e.asks() && (e.Done == 0 || e.hasFailed()) && !restart.Force {
-			return fmt.Errorf("%q has not succeeded, so what it undoes may be done twice: retry that step first, or use force", e.Name)
-		}
+	if why := h.notUndone(); why != "" && !restart.Force {
+		return errors.New(why + ", or use force")
 	}
 	return nil
+}
+
+func (j *journal) notUndone() string {
+	for _, e := range j.Steps {
+		if e.Undo && e.asks() && (e.Done == 0 || e.hasFailed()) {
+			return fmt.Sprintf("%q has not succeeded, so what it undoes may be done twice: retry that step first", e.Name)
+		}
+	}
+	return ""
+}
+
+// obstacleToAnew says why a restarted caller cannot begin this workflow anew. It must not take over work
+// that it may have undone.
+func (a *address) obstacleToAnew(anew string) (string, error) {
+	switch {
+	case anew == "" || a.j != nil && a.j.Anew == anew:
+		return "", nil
+	case a.j != nil:
+		return "a run from before the restart of its caller is under way: cancel it, or await its end", nil
+	}
+	h, err := a.readHistory(true)
+	if h == nil || h.Anew == anew {
+		return "", err
+	}
+	return h.notUndone(), err
 }
 
 // rehearse changes nothing. Its error says that the call has to be repeated with further states.

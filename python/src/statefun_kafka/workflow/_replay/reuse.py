@@ -103,7 +103,8 @@ class BranchFailures(msgspec.Struct):
         if step is not None and journal.rules().retry_keeps_branches:
             _mark(journal, steps, [(step, path), *filter(None, (cause(each.error) for each in self._raised.values()))])
             is_cancel = any(isinstance(each, Cancelled) and not isinstance(each, Expired) for each in _chain(error))
-            _mark_compensations(journal, steps, [*filter(None, map(cause, _chain(error)))], is_cancel)
+            causes = [*filter(None, map(cause, _chain(error)))]
+            _mark_compensations(journal, steps, causes if is_cancel else [(step, path), *causes], is_cancel)
         return step.name if step else ""
 
 
@@ -137,11 +138,11 @@ def _mark(journal: Journal, steps: Mapping[str, StepRecord], failures: list[tupl
 def _mark_compensations(journal: Journal, steps: Mapping[str, StepRecord], failures: list[tuple[Entry, BranchPath]], is_cancel: bool) -> None:
     """Code can note a failure, compensate behind its except block, and then raise. So any step behind that failure may compensate.
 
-    A step that began before the code awaited the failure cannot depend on it. Nor does a shielded step depend on a Cancel.
+    If the code has raised by itself, its last result counts as the failure. A step that began before the code awaited the failure
+    cannot depend on it. Nor does a shielded step depend on a Cancel.
     """
     cancel = min(journal.cancels(), default=0) if is_cancel else 0
     seen = [(entry, path, steps[entry.name].raised_at) for entry, path in failures if entry.name in steps and entry.done]
-    seen = [each for each in seen if each[0].has_failed() or each[0].kind() == "timeout"]
     for number, step in enumerate(steps.values()):
         if (entry := journal.steps[step.index]).has_key() and not entry.retry and not entry.compensates:
             follows = (entry.turn >= each.done and number >= at and not path.is_beside(entry.path()) for each, path, at in seen)
