@@ -17,9 +17,9 @@ func NewWorkflowsRestart(p *cli.Program) *cobra.Command {
 	var admin sessionFlags
 	r := retrying{restarts: true}
 	cmd := &cobra.Command{
-		Use:   "restart [NAMESPACE/NAME/ID…]",
-		Short: "Begin failed or cancelled runs anew",
-		Long: `Begin a new run from the stored start, as after a refund. All steps and children run again, with new keys.`,
+		Use:               "restart [NAMESPACE/NAME/ID…]",
+		Short:             "Begin failed or cancelled runs anew",
+		Long:              `Begin a new run from the stored start, as after a refund. All steps and children run again, with new keys.`,
 		Example:           `  statefun-kafka workflows restart shop/order/17`,
 		ValidArgsFunction: admin.completeAddress(p),
 	}
