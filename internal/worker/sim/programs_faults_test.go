@@ -344,6 +344,10 @@ func judgeFaultsByTime(t *testing.T, g programs.Group) []string {
 	return r.outcomes()
 }
 
+func TestACycleThatAPausedFunctionHasHeldIsNotTakenForJammed(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) { judgeFaultsByTime(t, programs.NewGroup(1799218101514, 16)) })
+}
+
 func TestRandomProgramsUnderFaultsByArrival(t *testing.T) {
 	eachGroup(t, judgeFaultsByArrival)
 }
