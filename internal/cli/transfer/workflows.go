@@ -71,7 +71,7 @@ cannot be read, and with 7 if a worker does not answer.`,
 			hasApplication := slices.ContainsFunc([]string{"module", "application-id", "brokers"}, cmd.Flags().Changed)
 			switch {
 			case len(args) > 1:
-				return fmt.Errorf("unknown command %q: want workflows show, workflows cancel, workflows list, workflows retry, workflows restart, or workflows with one FILE", args[0])
+				return fmt.Errorf("unknown command %q: want workflows show, cancel, list, retry or restart, or workflows with one FILE", args[0])
 			case w.asksWorkers && (hasApplication || len(args) == 1):
 				return errors.New("give --admin alone, without a file, a module or brokers")
 			case len(args) == 1 && hasApplication:

@@ -256,7 +256,8 @@ func (s *Service) describe(reason Reason, last string) (detail, advice string) {
 	case ReasonPerAddress:
 		return fmt.Sprintf("requests wait for earlier ones of their address (perAddress: %d)", e.PerAddress), "raise perAddress if their order does not matter"
 	case ReasonStepFails:
-		return last, "mend the step or what it uses; the log of the functions has more. Its runs then go on, unless they have used up their attempts: see statefun-kafka workflows list"
+		return last, "mend the step or what it uses; the log of the functions has more. " +
+			"Its runs then go on, unless they have used up their attempts: see statefun-kafka workflows list"
 	case ReasonStepRefused:
 		return last, "deploy the version that has the step, or repair the server of the functions or its proxy. " +
 			"If its arguments have changed and the workflow's version has not, two codes share one version: raise it, " +

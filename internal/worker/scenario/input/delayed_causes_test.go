@@ -172,3 +172,15 @@ func TestAMessageStaysTimelyIfItsCauseFollowsALaterOneInACall(t *testing.T) {
 		d.gets(d.a, "set", "timely", "due")
 	})
 }
+
+// The function test/f stands before test/h in reaches, but the reader test/g passes the reply of test/h on to it.
+func TestATimerBehindAnAskerWaitsForItsOtherReplier(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		d := newDesk(t, "", "reaches: [test/f, test/h, test/g],", 1)
+		d.put("in", d.a, "after 3 due")
+		d.put("other", d.a, "to h", d.a, "stuck to g", d.a, "to f", d.a, "timely")
+		time.Sleep(10 * time.Second)
+		d.mend()
+		d.gets(d.a, "after", "timely", "due")
+	})
+}

@@ -41,7 +41,9 @@ class _Use(NamedTuple):
 class Preview:
     """The ways of one version from the cut of a retry. The way that comes to most of the attempted steps decides."""
 
-    def __init__(self, definition: Definition, id: str, history: Journal, journal: Journal, version: Version, *, is_late: bool = False) -> None:
+    def __init__(
+        self, definition: Definition, id: str, history: Journal, journal: Journal, version: Version, *, is_late: bool = False
+    ) -> None:
         """With is_late, the results that the history lacks come at another time, which shows the values that depend on wf.now()."""
         self._follow = partial(_Way, definition, id, history, journal, version)
         self._ways: list[_Way] = []

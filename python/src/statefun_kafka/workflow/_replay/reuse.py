@@ -135,7 +135,9 @@ def _mark(journal: Journal, steps: Mapping[str, StepRecord], failures: list[tupl
             entry.retry = KEEP
 
 
-def _mark_compensations(journal: Journal, steps: Mapping[str, StepRecord], failures: list[tuple[Entry, BranchPath]], is_cancel: bool) -> None:
+def _mark_compensations(
+    journal: Journal, steps: Mapping[str, StepRecord], failures: list[tuple[Entry, BranchPath]], is_cancel: bool
+) -> None:
     """Code can note a failure, compensate behind its except block, and then raise. So any step behind that failure may compensate.
 
     If the code has raised by itself, its last result counts as the failure. A step that began before the code awaited the failure
