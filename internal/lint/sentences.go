@@ -46,6 +46,7 @@ var textReaders = map[string]string{
 	"internal/task/epoch.go":                      "a mark in a stored progress row",
 	"internal/worker/revision/ingress.go":         "the separator in the name of a part of the module",
 	"module/origin.go":                            "a comment in generated modules",
+	"sf/internal/runs/cut.go":                     "the mark of a compensation in a stored key",
 	"sf/internal/runs/attempts.go":                "a mark in the stored error of a step",
 }
 

@@ -223,11 +223,23 @@ func callsFile(function string) string {
 	return "calls-" + strings.ReplaceAll(function, "/", "-") + ".jsonl"
 }
 
+// dropForcedRetry removes the call in which 0.9.0 has retried a run past its compensation, which is
+// refused today. The calls behind it stay.
+func (a *application) dropForcedRetry(file string) {
+	text, err := os.ReadFile(file)
+	must(a.t, err)
+	kept := slices.DeleteFunc(slices.Collect(strings.Lines(string(text))), func(line string) bool { return strings.Contains(line, `workflow/Retry"`) })
+	must(a.t, os.WriteFile(file, []byte(strings.Join(kept, "")), 0o600))
+}
+
 // rehearse wants today's SDKs to answer the saved calls as those of the release did.
 func (a *application) rehearse() {
 	hosts := map[string]string{"plain": "plain.invalid", "py": "python.invalid", "sf": "sf.invalid"}
 	for _, function := range rehearsedIn(a.release) {
 		namespace, _, _ := strings.Cut(function, "/")
+		if function == "py/saga" {
+			a.dropForcedRetry(a.path(callsFile(function)))
+		}
 		out := a.run(exec.Command(a.programs.worker, "rehearse", "--calls", a.path(callsFile(function)),
 			"--url", "http://"+a.addresses[hosts[namespace]]+"/", "--pause=1ms", "--output=json"))
 		var report struct{ Calls, Equal int }
