@@ -96,7 +96,7 @@ def replica(tree):
     """The application in one more process: the cache has the runs of each by themselves."""
     app = sf.App("t")
 
-    @app.step
+    @app.step(attempts=3)
     def work(n: int) -> int: ...
 
     @app.workflow("w", signals=Note, keep_steps=True)

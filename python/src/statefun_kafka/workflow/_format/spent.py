@@ -82,7 +82,8 @@ class KeyChooser:
         if is_new:
             usual = key_of(journal, entry)
             key = max(filter(None, map(self._free_key, identities)), key=lambda each: self._spent[each].epoch, default="")
-            key = key or (own_key(journal, entry) if usual in self._spent or usual in self._taken else usual)
+            # The key of a compensation's place may be used even if it is not spent: the retries of 0.8.0 have noted no keys.
+            key = key or (own_key(journal, entry) if entry.may_undo() or usual in self._spent or usual in self._taken else usual)
             entry.own_key = "" if key == usual else key
         self._taken.add(key_of(journal, entry))
 
