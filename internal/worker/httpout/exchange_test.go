@@ -233,6 +233,16 @@ func TestAWorkerAwaitsItsShareOfAStepAndAtLeastOneAttempt(t *testing.T) {
 	}
 }
 
+func TestAnAttemptMayEndAfterItsPartitionIsLost(t *testing.T) {
+	withStep(t, streamed("within=1", time.Minute, paid), func(l *stepLab) {
+		l.send("a", stepRequest)
+		pass(time.Second)
+		l.close(0)
+		pass(2 * time.Minute)
+		l.expect("troubles", l.troubles(), "")
+	})
+}
+
 func TestOnlyACancellableAttemptEndsWithItsRunOrItsPartition(t *testing.T) {
 	withdraw := func(l *stepLab) {
 		mark := MarkOf(protocol.Address{Type: protocol.SplitTypeName("shop/account"), ID: "a"}, "r", 0)

@@ -170,7 +170,7 @@ func (s *Service) finish(r *run, o outcome) {
 	r.ended = time.Now()
 	s.failures.note(&o, r.ended)
 	if s.steps != nil {
-		s.steps.finished(r.request.address.id, &o, r.ended)
+		s.steps.finished(r.sender.id, &o, r.ended)
 	}
 	if o.denied() && s.warnedOfDenial.Allow(r.ended, hiddenFor) {
 		s.Logger.Warn("an HTTP egress denies a request: check the secret in its headers, or add a log-in to the module (further denials are hidden for a minute)",
