@@ -56,14 +56,18 @@ func (s *sim) loadPoison() {
 // poisonsAtOnce is how many of them the operator has in hand.
 const poisonsAtOnce = 4
 
-// treatPoisons does the next thing about some of these messages.
-func (s *sim) treatPoisons() {
-	var open []*poison
+func (s *sim) openPoisons() (open []*poison) {
 	for _, p := range s.operator.poisons {
 		if p.treated == "" {
 			open = append(open, p)
 		}
 	}
+	return open
+}
+
+// treatPoisons does the next thing about some of these messages.
+func (s *sim) treatPoisons() {
+	open := s.openPoisons()
 	if len(open) < poisonsAtOnce {
 		s.loadPoison()
 	}
@@ -188,10 +192,11 @@ func (s *sim) orderLetter(at control.LetterPosition, action control.Action, pati
 }
 
 // treatAll does everything about all these messages that is left to do. Those that were replayed are messages as any from now on.
+// The operator takes them in turns: an earlier one may be held behind a timer that waits for the address of a later one.
 func (s *sim) treatAll() {
 	until := time.Now().Add(simSettle)
-	for _, p := range s.operator.poisons {
-		for p.treated == "" {
+	for open := s.openPoisons(); len(open) > 0; open = s.openPoisons() {
+		for _, p := range open {
 			if time.Now().After(until) {
 				s.t.Fatalf("input %s of address %d cannot be treated: %+v", p.id, p.address, p)
 			}
@@ -199,6 +204,8 @@ func (s *sim) treatAll() {
 			s.tend()
 			time.Sleep(5 * time.Millisecond) // when the address fails again nothing tells
 		}
+	}
+	for _, p := range s.operator.poisons {
 		if p.treated == control.ActionReplayLetter {
 			s.expect(p.id, p.address)
 		}
