@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/jsontype"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/lenient"
 )
 
 // A jsonUse says how much a value must keep on its way through JSON.
@@ -22,6 +23,10 @@ const (
 // checkJSON refuses what JSON would lose of a type: now, or after a field is renamed. Package
 // statefun only warns of the same mistakes.
 func (f *function) checkJSON(t reflect.Type, use jsonUse) {
+	if use == ofState && holds(t, isProto) && (len(jsontype.OfState(reflect.PointerTo(t))) > 0 || holds(t, isProtoWithList)) {
+		f.refuse("%s has a Protobuf message, which encoding/json cannot store: wrap the parts in your own message, with a repeated field for a list", t)
+		return
+	}
 	problemsOf := jsontype.OfState // The application reads its messages back too.
 	if use == ofOutside {
 		problemsOf = jsontype.OfMessage
@@ -44,6 +49,13 @@ func (f *function) checkJSON(t reflect.Type, use jsonUse) {
 	})
 }
 
+// isProtoWithList reports whether a type is a Protobuf message with a field that checkKeys would refuse.
+func isProtoWithList(t reflect.Type) bool {
+	return isProto(t) && slices.ContainsFunc(slices.Collect(withoutPointer(t).Fields()), func(f reflect.StructField) bool {
+		return f.IsExported() && (f.Type.Kind() == reflect.Slice || f.Type.Kind() == reflect.Map)
+	})
+}
+
 // readsIntoCopy reports whether the method that reads a type has a value receiver. A struct without
 // memory has nothing to fill, and an inherited method is a mistake of its own.
 func readsIntoCopy(t reflect.Type) bool {
@@ -58,6 +70,9 @@ func readsIntoCopy(t reflect.Type) bool {
 func (f *function) checkKeys(t reflect.Type, use jsonUse) {
 	for field := range t.Fields() {
 		options := strings.Split(field.Tag.Get("json"), ",")
+		if _, err := lenient.ZoneOf(field); err != nil {
+			f.refuse("%s.%s has no valid zone in its tag (%v): write a name such as Europe/Berlin, and import time/tzdata", t, field.Name, err)
+		}
 		switch kind := field.Type.Kind(); {
 		case !field.IsExported() || field.Anonymous && withoutPointer(field.Type).Kind() == reflect.Struct:
 		case options[0] == "":

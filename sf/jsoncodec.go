@@ -92,18 +92,23 @@ func (s *scratch) release() {
 
 // generalJSONCodec is jsonCodec by package encoding/json, which alone decides what is an error.
 func generalJSONCodec(t reflect.Type) codec {
-	hasTimes, empty := holds(t, isTimeType), emptyBehindPointer(t)
+	mayChange := holds(t, func(part reflect.Type) bool { return isTimeType(part) || isPointerWithIsZero(part) })
+	empty := emptyBehindPointer(t)
 	return codec{
 		isJSON: true,
-		decode: func(src []byte, into reflect.Value) error { return json.Unmarshal(src, into.Addr().Interface()) },
+		decode: func(src []byte, into reflect.Value) error {
+			err := json.Unmarshal(src, into.Addr().Interface())
+			plainjson.DropLocalZones(src, into.Addr().Interface())
+			return err
+		},
 		encode: func(v reflect.Value) ([]byte, error) {
 			if empty.IsValid() && !v.IsNil() && v.Elem().IsNil() {
 				v = empty
 			}
 			v = addressable(v) // MarshalJSON may have a pointer receiver.
 			text, err := json.Marshal(v.Addr().Interface())
-			// A walk is slow, so it needs a reason. Only times can change without a trace in the JSON.
-			if isBadNumber(err) || err == nil && (hasTimes || bytes.Contains(text, replacedByte)) {
+			// A walk is slow, so it needs a reason. Few types can change without a trace in the JSON.
+			if isBadNumber(err) || err == nil && (mayChange || bytes.Contains(text, replacedByte)) {
 				if path, fault := findChange(v); fault != "" {
 					return nil, fmt.Errorf("%s %s", cmp.Or(strings.TrimPrefix(path, "."), "the value"), fault)
 				}
@@ -168,11 +173,26 @@ func findChangeInFields(v reflect.Value) (path, fault string) {
 		if !isInJSON(field) {
 			continue
 		}
+		if isOmittedPointer(field, value) {
+			return "." + field.Name, "points to a zero value, which omitzero would turn into nil: write omitempty"
+		}
 		if path, fault := findChange(value); fault != "" {
 			return "." + field.Name + path, fault
 		}
 	}
 	return "", ""
+}
+
+type zeroer interface{ IsZero() bool }
+
+func isPointerWithIsZero(t reflect.Type) bool {
+	return t.Kind() == reflect.Pointer && t.Implements(reflect.TypeFor[zeroer]())
+}
+
+// isOmittedPointer reports whether JSON leaves out a field that is not nil, because it asks the method IsZero.
+func isOmittedPointer(field reflect.StructField, v reflect.Value) bool {
+	return isPointerWithIsZero(field.Type) && !v.IsNil() && v.CanInterface() &&
+		strings.Contains(field.Tag.Get("json"), ",omitzero") && v.Interface().(zeroer).IsZero()
 }
 
 func findChangeInEntries(v reflect.Value) (path, fault string) {

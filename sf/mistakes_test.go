@@ -215,6 +215,7 @@ var mistakes = map[string]mistake{
 	"a mutex that is copied":            {parts(sf.Func("f", HasSetting[sync.Mutex]{})), "make it a pointer"},
 	"omitempty in a state":              {parts(sf.Func("f", Has[omitsList]{})), "omitzero"},
 	"a Protobuf message without a star": {parts(sf.Func("f", Has[apipb.Method]{})), "write *"},
+	"a list of Protobuf messages":       {parts(sf.Func("f", Has[[]*apipb.Method]{})), "a repeated field"},
 	"a TypeName of another type":        {parts(taking[badTypeName]("f")), "return a string"},
 	"a status that is not used":         {parts(sf.Func("f", Gives[badStatus]{}, sf.Web[Payment]{})), "would not be called"},
 	"a pointer in only one place":       {parts(sf.Func("f", Takes[*Payment]{}, payments)), "the same type in both"},

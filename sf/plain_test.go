@@ -71,6 +71,7 @@ func jotterOf[X any](t *testing.T) protocol.Function {
 
 // Plain values are written into buffers that are used again, and read from the SDK's own bytes.
 func TestPlainTypesHaveTheAnswersAndErrorsOfOthers(t *testing.T) {
+	t.Setenv("STATEFUN_REMOVED_KEYS", "old")
 	r, plain, general := seed.Random(t), jotterOf[int](t), jotterOf[[1]float64](t)
 	for range 3000 {
 		request := &protocol.Request{Target: protocol.Address{Type: protocol.TypeName{Namespace: "t", Name: "f"}, ID: "1"}}
@@ -85,7 +86,7 @@ func TestPlainTypesHaveTheAnswersAndErrorsOfOthers(t *testing.T) {
 		}
 		before := protocol.AppendToFunction(nil, request.Target, request.States, request.Invocations)
 		var got, want protocol.Answer
-		equal(t, fmt.Sprint(plain(t.Context(), request, &got)), fmt.Sprint(general(t.Context(), request, &want)))
+		equal(t, fmt.Sprint(plain(t.Context(), request, &got)), strings.ReplaceAll(fmt.Sprint(general(t.Context(), request, &want)), "[1]float64", "int"))
 		equal(t, string(protocol.AppendAnswer(nil, &got)), string(protocol.AppendAnswer(nil, &want)))
 		if t.Failed() || !bytes.Equal(before, protocol.AppendToFunction(nil, request.Target, request.States, request.Invocations)) {
 			t.Fatalf("the request was %q", before)

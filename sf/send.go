@@ -227,7 +227,9 @@ func (t *timer[M]) after(ctx *Context, id string, delay time.Duration, message M
 }
 
 func (t *timer[M]) at(ctx *Context, id string, date time.Time, message M) {
-	ctx.checkClock(reflect.ValueOf(date))
+	if date != date.Round(0) { // The zone of a date does not matter.
+		ctx.checkClock(reflect.ValueOf(date))
+	}
 	t.watchSet(ctx, date.UnixMilli(), message)
 	t.remove(ctx)
 	ctx.sdk.SendAtWithToken(date, t.receiver.At(id), t.of(message), t.token)

@@ -46,15 +46,19 @@ func (f *function) declareState(declared reflect.StructField, t reflect.Type) (s
 			f.expiringReplies = append(f.expiringReplies, field)
 		}
 	}
+	isNamed := s.typename != ""
 	s.typename, s.codec = stateCodec(f.builder.Name, t, s.typename)
-	switch {
+	switch own := withoutPointer(t); {
+	case !isNamed && !s.isJSON && reflect.Zero(own).CanUint() && own.Bits() == 64:
+		f.refuse("%s is a %s, of which the stored type %s holds only half: write int64, which keeps stored values, "+
+			"or add type=%s/json to the tag of a new state", field, own.Kind(), s.typename, f.builder.Name)
 	case isProto(reflect.PointerTo(t)):
 		f.refuse("%s is a Protobuf message: write *%s", field, t)
 	case isSimple(s.typename) && (s.isJSON || t == bytesType || isProto(t)):
 		f.refuse("%s cannot be stored as %s, because its type is %s", field, s.typename, t)
 	case s.isJSON:
 		f.checkJSON(t, ofState)
-		s.codec = f.watchStateKeys(s, t)
+		s.codec = withoutStrayKeys(s.codec, t)
 		if holds(t, hasLeftOut) {
 			f.withLeftOut = append(f.withLeftOut, s.name)
 		}

@@ -4,83 +4,60 @@ import (
 	"bytes"
 	"encoding/json"
 	"reflect"
-	"sync/atomic"
+	"slices"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/jsontype"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/unread"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
-// This file finds stored JSON with a key that no field takes, as after a json tag was renamed. The
-// field then reads as zero, and the old value is lost. That fails no call, because a program may
-// remove a field on purpose, or be older than the code that has written the JSON.
+// This file fails a call whose stored JSON has a value that no field takes, as after a json tag was
+// renamed. The field would read as zero, and the next write would erase the value.
 
-// strayKeys is what the process has seen of one state, or of the messages of one timer.
-type strayKeys struct {
-	of       string // such as "the state cart"
-	t        reflect.Type
-	reads    atomic.Uint64
-	found    atomic.Pointer[error] // names the key
-	isLogged atomic.Bool
-}
-
-// isDue counts a read. A check decodes the value again, so it is made for the first reads, which find
-// what the earlier deployment has written, and then for those at powers of two.
-func (k *strayKeys) isDue() bool {
-	const allChecked = 64
-	n := k.reads.Add(1)
-	return n <= allChecked || n&(n-1) == 0
-}
-
-func (k *strayKeys) check(src []byte) {
-	strict := json.NewDecoder(bytes.NewReader(src))
-	strict.DisallowUnknownFields()
-	// The error has no type of its own, but only a stray key fails the first of these two decodings alone.
-	if err := strict.Decode(reflect.New(k.t).Interface()); err != nil && json.Unmarshal(src, reflect.New(k.t).Interface()) == nil {
-		k.found.Store(&err)
-	}
-}
-
-// report is apart from check, because a codec has no logger.
-func (k *strayKeys) report(ctx *Context) {
-	if found := k.found.Load(); found != nil && !k.isLogged.Load() && !k.isLogged.Swap(true) {
-		ctx.Logger().Warn("stored JSON has a key that no field takes, so its value is lost (this is logged once): "+
-			"unless you have removed the field on purpose, give it its old json tag", "of", k.of, "error", *found)
-	}
-}
-
-// watchStateKeys returns a codec that also looks for stray keys.
-func (f *function) watchStateKeys(s declaredState, t reflect.Type) codec {
-	c, keys := s.codec, &strayKeys{of: "the state " + s.name, t: t}
-	if !holds(t, func(part reflect.Type) bool { return part.Kind() == reflect.Struct && !jsontype.HasOwnEncoding(part) }) {
+// withoutStrayKeys returns the codec of a state that refuses such a value.
+func withoutStrayKeys(c codec, t reflect.Type) codec {
+	if !holds(t, func(part reflect.Type) bool {
+		return part.Kind() == reflect.Struct && !jsontype.HasOwnEncoding(part) || hidesKeys(part)
+	}) {
 		return c
 	}
-	f.strayKeys = append(f.strayKeys, keys)
+	plain, isHidden := c.plain, holds(t, hidesKeys)
 	c.decode = func(src []byte, into reflect.Value) error {
-		if keys.isDue() {
-			keys.check(src)
+		if plain != nil && into.Type() == t && into.IsZero() && plain.Read(src, into.Addr().UnsafePointer()) {
+			return nil
 		}
-		return s.decode(src, into)
+		into.SetZero()
+		if err := unread.Unmarshal(src, into.Addr().Interface()); err != nil || !isHidden {
+			return err
+		}
+		return unread.Check(src, into.Addr().Interface(), json.Unmarshal)
 	}
 	return c
 }
 
-// watchTimerKeys is called for the receiver of a timer, whose messages may wait through many deployments.
-func (f *function) watchTimerKeys(t reflect.Type) {
-	name := typeName(f.builder.Name, t)
-	if !isJSON(t) || f.timerKeys[name] != nil {
-		return
-	}
-	if f.timerKeys == nil {
-		f.timerKeys = map[statefun.TypeName]*strayKeys{}
-	}
-	f.timerKeys[name] = &strayKeys{of: "a message " + string(name), t: t}
-	f.strayKeys = append(f.strayKeys, f.timerKeys[name])
+// hidesKeys reports whether a struct reads its tagged fields with a method of its own.
+func hidesKeys(t reflect.Type) bool {
+	return t.Kind() == reflect.Struct && jsontype.HasOwnEncoding(t) &&
+		slices.ContainsFunc(slices.Collect(t.Fields()), func(f reflect.StructField) bool { return f.Tag.Get("json") != "" })
 }
 
-// checkTimerKeys leaves alone a message that fills all fields, because messages may spell their keys in
-// several ways. One from outside is invalid if it does not.
-func (f *function) checkTimerKeys(m statefun.Message) {
-	if k := f.timerKeys[m.Type()]; k != nil && k.isDue() && readWholeJSON(m.Bytes(), reflect.New(k.t).Interface()) != nil {
-		k.check(m.Bytes())
+// watchTimerKeys is called for the receiver of a timer, whose messages may wait through many deployments.
+func (f *function) watchTimerKeys(t reflect.Type) {
+	if f.timerTypes == nil {
+		f.timerTypes = map[reflect.Type]codec{}
 	}
+	f.timerTypes[t] = jsonCodec(t)
+}
+
+// checkTimerKeys takes a message of the application, and its value. A record that was passed on has
+// the keys of its producer.
+func (f *function) checkTimerKeys(m statefun.Message, value reflect.Value) error {
+	c, isTimer := f.timerTypes[value.Type()]
+	if !isTimer || m.Origin().Topic != "" {
+		return nil
+	}
+	if own, err := c.encode(value); err != nil || bytes.Equal(own, m.Bytes()) {
+		return nil //nolint:nilerr // What cannot be written is no timer of this code.
+	}
+	return unread.Check(m.Bytes(), value.Addr().Interface(), readJSON)
 }

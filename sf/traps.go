@@ -110,9 +110,33 @@ func (ctx *Context) watchEnd() {
 		}
 	})
 	now, _ := t.state()
+	structs := map[placedStruct]bool{}
 	for _, c := range t.function.cells {
 		ctx.watchLeftOut(c.spec.Name(), now.Field(c.index))
+		if c.isJSON {
+			ctx.watchPointers(c.spec.Name(), now.Field(c.index), structs)
+		}
 	}
+}
+
+// A placedStruct tells a struct from its first field, which has the same address.
+type placedStruct struct {
+	at uintptr
+	of reflect.Type
+}
+
+// watchPointers finds a struct that the states have in two places. They would come back with two structs.
+func (ctx *Context) watchPointers(state string, v reflect.Value, seen map[placedStruct]bool) {
+	eachStruct(v, func(part reflect.Value) {
+		if t := part.Type(); part.CanAddr() && t.Size() > 0 && !jsontype.HasOwnEncoding(t) {
+			place := placedStruct{part.UnsafeAddr(), t}
+			if seen[place] {
+				ctx.warnOfMistake("has two pointers to one " + t.Name() + " in the state " + state + ", which storing splits in two: " +
+					"keep it in one place, and a key or a copy in the other")
+			}
+			seen[place] = true
+		}
+	})
 }
 
 func isLeftOut(field reflect.StructField) bool {

@@ -35,6 +35,9 @@ func (ctx *Context) checkClock(v reflect.Value) {
 		if at, isTime := reflect.TypeAssert[time.Time](part); isTime && at != at.Round(0) {
 			ctx.warnOfMistake("has a time from time.Now() in a state or a timer, which does not follow the times of messages and tests: " +
 				"use ctx.Time(). If you mean the wall clock, write time.Now().UTC()")
+		} else if _, change := at.ZoneBounds(); isTime && !change.IsZero() {
+			ctx.warnOfTrap("stores a time in a zone with summer time, and gets back only its offset: call In with the zone before AddDate or Hour",
+				"zone", at.Location().String())
 		}
 	})
 }

@@ -196,6 +196,7 @@ func (c jsonCodec[T]) Decode(src []byte) (T, error) {
 	}
 	var value T
 	err := json.Unmarshal(src, &value)
+	plainjson.DropLocalZones(src, &value)
 	return value, err
 }
 

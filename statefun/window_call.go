@@ -1,7 +1,6 @@
 package statefun
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"sync"
@@ -11,6 +10,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/lenient"
 	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/roundtrip"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/unread"
 )
 
 // A windowFunction handles the messages and the timers of Windows whose settings are complete.
@@ -202,7 +202,7 @@ func (f *windowFunction[M, V]) valueOf(e *windowEntry) (value V, err error) {
 	if e.Value == nil {
 		return value, nil
 	}
-	if err := json.Unmarshal(e.Value, &value); err != nil {
+	if err := unread.Unmarshal(e.Value, &value); err != nil {
 		return value, fmt.Errorf("read the value of a window: %w", notInvalid(err))
 	}
 	return value, nil

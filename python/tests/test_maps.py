@@ -208,7 +208,7 @@ def test_an_object_under_two_keys_is_two_objects_for_the_next_message():
 
 def test_an_entry_that_another_program_has_written_is_not_written_back():
     app = app_of(Orders, lambda ctx, key: ctx.state.m[key])
-    answer = answer_to(app, view({b"x": b'{"unknown": 1, "cents": 5}'}, types="text]test/json"), "x")
+    answer = answer_to(app, view({b"x": b'{"unknown": null, "cents": 5}'}, types="text]test/json"), "x")
     assert (answer.states, len(answer.outputs)) == ({}, 1)
 
 

@@ -70,7 +70,7 @@ func (f *fakeTest) Fatalf(text string, a ...any) {
 }
 
 func failuresOf(app *sf.App, test func(*sftest.Kit)) (failures []string) {
-	f := &fakeTest{}
+	f := &fakeTest{cleanup: func() {}}
 	defer func() {
 		if value := recover(); value != nil && value != f {
 			panic(value)

@@ -72,7 +72,9 @@ func (r *reader) value(t *Type, p unsafe.Pointer) bool {
 		return ok
 	case timeKind:
 		text, ok := r.quoted()
-		return ok && (*time.Time)(p).UnmarshalText(text) == nil
+		ok = ok && (*time.Time)(p).UnmarshalText(text) == nil
+		DropLocalZone((*time.Time)(p))
+		return ok
 	case reflect.Struct:
 		return r.object(t, p)
 	case reflect.Slice:

@@ -8,7 +8,7 @@
 //	object.go   which member of an object goes into which field
 //	scalar.go   strings and bytes; number.go: numbers; time.go: times and durations
 //	connect.go  the records of Kafka Connect that would leave fields empty by mistake
-//	zone.go     the times that a window cannot use
+//	zone.go     times without a zone
 //	plan.go     what is worked out once for each Go type
 //	scan.go     the tokens of the JSON
 package lenient
@@ -71,7 +71,8 @@ type Reader struct {
 	// NeedsFields refuses an object that lacks a field, or has null for a scalar, a struct, or a
 	// type with its own reader that does not write null back. A field is optional
 	// if it is a pointer or an interface, or has the option omitempty or omitzero. It also
-	// refuses such a null in a list or a map, and a list of another length than its array.
+	// refuses such a null in a list or a map, a list of another length than its array, and a time
+	// without a zone, unless its field has a tag such as zone:"UTC".
 	NeedsFields bool
 	// Logger, if there is one, is told of an object that fills no field, once for each struct.
 	Logger *slog.Logger
@@ -122,11 +123,12 @@ func (s *scanner) read(p *plan, v reflect.Value) *Fault {
 			v.Set(reflect.ValueOf(value))
 		}
 		return fault
-	case p.form == timeForm && s.MarksNoZone && v.CanInterface():
+	case p.form == timeForm && (s.MarksNoZone || s.NeedsFields || s.zone != nil) && v.CanInterface():
 		value := s.value()
-		err := p.readScalar(value, v)
-		markNoZone(v.Addr().Interface().(*time.Time), value)
-		return faultOf(err)
+		if err := p.readScalar(value, v); err != nil {
+			return faultOf(err)
+		}
+		return faultOf(s.giveZone(v.Addr().Interface().(*time.Time), value))
 	case p.form == ownForm && s.hasNaN && v.CanInterface(): // the method expects JSON
 		return faultOf(json.Unmarshal(s.value(), v.Addr().Interface()))
 	}
@@ -202,7 +204,7 @@ func (s *scanner) readMap(p *plan, v reflect.Value) (fault *Fault) {
 		probe := *s
 		if name, inner := unwrap(probe.value()); name == "map" && inner[0] == '{' {
 			*s = probe
-			s = &scanner{Reader: s.Reader, src: inner}
+			s = &scanner{Reader: s.Reader, src: inner, zone: s.zone}
 		}
 	}
 	if v.IsNil() {

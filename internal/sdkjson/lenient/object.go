@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 )
@@ -97,7 +98,7 @@ func (s *scanner) readStruct(p *plan, v reflect.Value) *Fault {
 
 // findMissing also names a member without a field, if there is one, because that may be the misspelt one.
 func (p *plan) findMissing(choices []choice, unknown []byte) *Fault {
-	const advice = "if the field is optional, make it a pointer, or add omitempty to its tag"
+	const advice = "if the field is optional, make it a pointer, or add omitempty to its tag. If the struct is of a library, declare your own"
 	for i := range choices {
 		var err error
 		switch c, f := &choices[i], &p.fields[i]; {
@@ -206,8 +207,12 @@ func (f *field) in(v reflect.Value) (reflect.Value, error) {
 	return v, nil
 }
 
-// readField is read with the option "string" of the field's tag.
+// readField is read with the option "string" of the field's tag, and its zone.
 func (s *scanner) readField(f *field, v reflect.Value) *Fault {
+	if f.zone != nil {
+		defer func(outer *time.Location) { s.zone = outer }(s.zone)
+		s.zone = f.zone
+	}
 	if f.quoted == nil {
 		return s.read(f.plan, v)
 	}

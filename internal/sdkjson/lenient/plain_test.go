@@ -134,6 +134,7 @@ func checkRead(t *testing.T, typ reflect.Type, text []byte) bool {
 	} {
 		want := reflect.New(typ)
 		ok := read(want.Interface())
+		plainjson.DropLocalZones(text, want.Interface())
 		gotText, _ := json.Marshal(got.Interface()) // It tells -0 from 0.
 		wantText, _ := json.Marshal(want.Interface())
 		if !ok || !reflect.DeepEqual(got.Interface(), want.Interface()) || !bytes.Equal(gotText, wantText) {

@@ -66,7 +66,8 @@ type field struct {
 	isOptional bool // see Reader.NeedsFields
 	index      []int
 	plan       *plan
-	quoted     reflect.Type // if the tag has the option "string": a struct with only this field, under the name V
+	zone       *time.Location // see ZoneOf
+	quoted     reflect.Type   // if the tag has the option "string": a struct with only this field, under the name V
 }
 
 var (
@@ -196,6 +197,7 @@ func (all planner) fieldsOf(t reflect.Type, index []int, outer []reflect.Type) (
 			f.name = sf.Name
 		}
 		f.plan = all.plan(sf.Type)
+		f.zone, _ = ZoneOf(sf) // Package sf refuses an unknown zone at the start.
 		if slices.Contains(tag[1:], "string") && formOfKind(base) >= boolForm {
 			f.quoted = reflect.StructOf([]reflect.StructField{{Name: "V", Type: sf.Type, Tag: `json:",string"`}})
 		}

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf16"
 	"unicode/utf8"
 )
@@ -17,7 +18,8 @@ type scanner struct {
 	src []byte
 	at  int
 
-	hasNaN bool // see withoutNaN
+	hasNaN bool           // see withoutNaN
+	zone   *time.Location // of the innermost field around the next value that names one
 }
 
 // peek skips to the next token and returns its first byte. Commas and colons count as space.

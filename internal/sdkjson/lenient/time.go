@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/plainjson"
 )
 
 // isoTime has the parts of a time as ISO 8601 and its relatives write it: date, hour and minute, second, hours and minutes of the offset.
@@ -18,6 +20,7 @@ var isoTime = regexp.MustCompile(`^(\d{4}-\d\d-\d\d)(?:[Tt ](\d\d:\d\d)(:\d\d(?:
 
 // setTime reads a date or a time. Without an offset it is in UTC, which is how Go writes a time that belongs to no zone.
 func setTime(t *time.Time, text []byte) error {
+	defer plainjson.DropLocalZone(t)
 	if t.UnmarshalText(text) == nil {
 		return nil
 	}

@@ -2,6 +2,7 @@ package lenient
 
 import (
 	"bytes"
+	"errors"
 	"reflect"
 	"regexp"
 	"strings"
@@ -13,11 +14,35 @@ var NoZone = time.FixedZone("UTC", 0)
 
 var zoneAfterTime = regexp.MustCompile(`:\d\d(?:[.,]\d+)?(?:[Zz+-]|\\u002[Bb])`) // .NET escapes the plus sign
 
-// markNoZone gets a time with the JSON that it was read from.
-func markNoZone(t *time.Time, value []byte) {
-	if !t.IsZero() && !bytes.HasSuffix(value, []byte(`Z"`)) && !zoneAfterTime.Match(value) {
+// dateAndTime finds what is neither a date alone nor a time of day, which belong to no zone.
+var dateAndTime = regexp.MustCompile(`\d[Tt ]\d\d:|^\[([^,]*,){4}`)
+
+var errNoZone = errors.New(`the time has no zone: let the producer write an offset, or name the zone in the field's tag, as in zone:"UTC"`)
+
+// giveZone gets a time with the JSON that it was read from.
+func (s *scanner) giveZone(t *time.Time, value []byte) error {
+	switch {
+	case t.IsZero() || bytes.HasSuffix(value, []byte(`Z"`)) || zoneAfterTime.Match(value):
+	case s.zone != nil:
+		*t = time.Date(t.Year(), t.Month(), t.Day(), t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), s.zone)
+	case s.MarksNoZone:
 		*t = t.In(NoZone)
+	case dateAndTime.Match(value):
+		return errNoZone
 	}
+	return nil
+}
+
+// ZoneOf returns the zone that a field names for its times without one, or nil.
+func ZoneOf(field reflect.StructField) (zone *time.Location, err error) {
+	switch name := field.Tag.Get("zone"); name {
+	case "":
+	case "Local":
+		err = errors.New("the zone Local depends on the machine")
+	default:
+		zone, err = time.LoadLocation(name)
+	}
+	return zone, err
 }
 
 // FieldsWith returns the paths of the fields of a message that hold a time, with "or" between them.

@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"time"
 	"unsafe"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/plainjson"
 )
 
 // isKeptFloat is false for what JSON refuses, and for -0, which omitempty turns into 0.
@@ -30,6 +32,7 @@ func settleTime(v reflect.Value, _ *Memory) bool {
 		return false
 	}
 	*t = read
+	plainjson.DropLocalZone(t)
 	return true
 }
 

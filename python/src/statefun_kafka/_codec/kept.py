@@ -38,6 +38,7 @@ from .objects import TYPE, folded
 from .round_trips import SCALARS, unbound
 from .sets import SortedFrozenSet, SortedSet, rank
 from .slots import ANYTHING, SEQUENCES, Layout, Member, Slot, is_record
+from .strays import is_lost, why_lost
 from .write import WRITE_ERRORS, Unfit, UnknownField, to_json, unwritable
 
 _VALUE, _WITH, _UNSET, _EXTRA, _PRIVATE, _MORE = "@value", "@with", "@unset", "@extra", "@private", "@more"
@@ -114,8 +115,11 @@ class Keeper:
         """The value of a kept form."""
         return self.recall(data, strict)[0]
 
-    def recall(self, data: bytes, strict: Strict = Strict.NO) -> tuple[Any, bytes | None]:
-        """The value, and if one of its classes has got a new field, the kept form that has the value of this field too."""
+    def recall(self, data: bytes, strict: Strict = Strict.NO, *, is_stored: bool = False) -> tuple[Any, bytes | None]:
+        """The value, and if one of its classes has got a new field, the kept form that has the value of this field too.
+
+        Of a form that is stored, no value may get lost.
+        """
         if self._decode is not None and data.find(b'"@') < 0:
             try:
                 value = self._decode(data)
@@ -124,7 +128,7 @@ class Keeper:
             except Exception:  # the class has changed
                 pass
         try:
-            reading, written = _Reading(strict=strict), msgspec.json.decode(data)
+            reading, written = _Reading(strict=strict, is_stored=is_stored), msgspec.json.decode(data)
             value = reading.read(written, self._slot)
         except (RecursionError, msgspec.DecodeError) as error:
             raise Unfit("", f"cannot be read: {short(str(error))}") from None
@@ -281,8 +285,8 @@ def _write_attributes(attributes: dict[str, Any], *, needed: bool) -> dict[str, 
 class _Reading:
     """One walk through a kept form. It adds the values of new fields to the form."""
 
-    def __init__(self, *, runs_hooks: bool = True, strict: Strict = Strict.NO) -> None:
-        self._strict = strict
+    def __init__(self, *, runs_hooks: bool = True, strict: Strict = Strict.NO, is_stored: bool = False) -> None:
+        self._strict, self._is_stored = strict, is_stored
         self.has_added = False
         self._runs_hooks = runs_hooks
 
@@ -392,9 +396,11 @@ class _Reading:
                 raise Unfit(f".{member.name}", "is not stored: give the new field a default")
         if self._strict and (unknown := stored.keys() - layout.tag.keys()):
             raise UnknownField(f".{min(unknown)}", f"is no field of {layout.cls.__name__}")
-        # If the field was renamed, its default would take the place of the value that was given.
-        if new and (gone := [key for key in stored if key in written and key not in layout.tag]):
-            raise Unfit(f".{gone[0]}", f"is stored, and the class has {new[0].name} in its place: keep the old field beside the new one")
+        # If the field was renamed, its default would take the place of the value that was given, even of a zero.
+        for key, each in stored.items() if new or self._is_stored else ():
+            if key in written and key not in layout.tag and is_lost(layout.cls, key, bool(new) or each):
+                renamed = f"is stored, and the class has {new[0].name} in its place: keep the old field beside the new one" if new else ""
+                raise Unfit(f".{key}", renamed or why_lost(layout.cls, key))
         return values, new
 
     def _rehearse(self, written: dict[str, Any], layout: Layout) -> Any:

@@ -1,0 +1,124 @@
+"""A stored value that no field takes is never dropped in silence."""
+
+from dataclasses import dataclass, field, make_dataclass
+from datetime import timedelta
+from typing import Any, TypedDict
+
+import msgspec
+import pydantic
+import pytest
+
+import statefun_kafka as sf
+from statefun_kafka.testing import TestKit
+from statefun_kafka.workflow import Workflow
+
+HOUR = timedelta(hours=1)
+
+
+def of_dataclass(*names, **more):
+    return make_dataclass("Sum", [(name, int, 0) for name in names], namespace=more, frozen=True)
+
+
+def of_struct(*names, **more):
+    return msgspec.defstruct("Sum", [(name, int, 0) for name in names], namespace=more, frozen=True, tag=True)
+
+
+def of_model(*names, **more):
+    own = {"__annotations__": dict.fromkeys(names, int), "model_config": {"frozen": True}}
+    return type("Sum", (pydantic.BaseModel,), own | dict.fromkeys(names, 0) | more)
+
+
+HOLDERS = {
+    "alone": lambda cls: (cls | None, lambda value: value),
+    "list": lambda cls: (list[cls] | None, lambda value: [value]),
+    "set": lambda cls: (frozenset[cls] | None, lambda value: frozenset([value])),
+    "dict": lambda cls: (dict[int, tuple[str, cls]] | None, lambda value: {7: ("a", value)}),
+}
+
+
+def app_of(cls, place):
+    """An application that keeps a Sum in a place, and reads it an hour later."""
+    app = sf.App("t", backlog_order="arrival")
+    if place == "journal":
+
+        @app.workflow("f")
+        async def flow(wf: Workflow, start: cls) -> None:
+            await wf.sleep(HOUR)
+
+        return app
+    annotation, hold = HOLDERS.get(place, HOLDERS["alone"])(cls)
+    state = make_dataclass("State", [("kept", annotation, None)])
+
+    @app.function("f")
+    def keep(ctx: sf.Context[state], message: cls | str) -> None:
+        if ctx.caller is None:
+            ctx.send("t/f", ctx.id, message if place == "timer" else "read", after=HOUR)
+            ctx.state.kept = None if place == "timer" else hold(message)
+        else:
+            assert place == "timer" or ctx.state.kept
+
+    return app
+
+
+def deploy(first, second, place, **values):
+    kit = TestKit(app_of(first, place))
+    kit.send("t/f", "a", first(**values))
+    kit.deploy(app_of(second, place))
+    kit.advance(HOUR)
+
+
+@pytest.mark.parametrize("make", [of_dataclass, of_struct, of_model])
+@pytest.mark.parametrize("place", [*HOLDERS, "timer", "journal"])
+def test_a_value_goes_only_if_it_is_zero_or_listed(make, place, monkeypatch):
+    newer = make("cents", "points")
+    for other in (make("cents"), make("cents", "bonus")):
+        with pytest.raises(Exception, match=r"\.points is stored"):
+            deploy(newer, other, place, points=7)
+    deploy(make("cents"), newer, place, cents=500)
+    deploy(newer, make("cents"), place, cents=500, points=0)
+    deploy(newer, make("cents", __removed_keys__=["points"]), place, points=7)
+    monkeypatch.setenv("STATEFUN_REMOVED_KEYS", "other,points")
+    deploy(newer, make("cents"), place, points=7)
+
+
+class Aliased(pydantic.BaseModel):
+    amount: int = pydantic.Field(0, validation_alias=pydantic.AliasChoices("amount", "cents"))
+
+
+class Migrating(pydantic.BaseModel):
+    amount: int = 0
+
+    @pydantic.model_validator(mode="before")
+    @classmethod
+    def migrate(cls, given: Any) -> Any:
+        return {"amount": given["cents"]} if "cents" in given else given
+
+
+class Other(TypedDict, total=False):
+    amount: int
+
+
+@dataclass
+class Old:
+    kept: dict[str, int] = field(default_factory=dict)
+
+
+@pytest.mark.parametrize(("cls", "is_taken"), [(Aliased, True), (Migrating, True), (dict[str, int], True), (Other, False)])
+def test_a_key_that_a_class_takes_in_another_way_is_no_stray(cls, is_taken):
+    def version(state):
+        app = sf.App("t")
+
+        @app.function("f")
+        def keep(ctx: sf.Context[state], cents: int) -> None:
+            ctx.state.kept = ctx.state.kept or {"cents": cents}
+
+        return app
+
+    kit = TestKit(version(Old))
+    kit.send("t/f", "a", 500)
+    kit.deploy(version(make_dataclass("New", [("kept", cls | None, None)])))
+    if is_taken:
+        assert "500" in str(kit.state("t/f", "a").kept)
+    else:
+        with pytest.raises(ValueError, match=r"kept\['cents'\] is stored"):
+            kit.send("t/f", "a", 1)
