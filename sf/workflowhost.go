@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/plainjson"
 	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/jsontype"
 	"github.com/statefun-kafka/statefun-kafka/sf/internal/plan"
 	"github.com/statefun-kafka/statefun-kafka/sf/internal/runs"
@@ -59,6 +60,16 @@ func (host) ParseDuration(text string) (time.Duration, bool) { return parseDurat
 
 // IsOwnField implements plan.Host.
 func (host) IsOwnField(t reflect.Type) bool { return holdsOwnField(t) }
+
+// ChangedField implements plan.Host.
+func (h host) ChangedField(a, b reflect.Value) string {
+	for i := range a.NumField() {
+		if !isSame(a.Field(i), b.Field(i)) {
+			return h.f.nameOf(a.Type().Field(i).Name)
+		}
+	}
+	return ""
+}
 
 // BindShared implements plan.Host.
 func (h host) BindShared(field reflect.StructField) {
@@ -143,7 +154,9 @@ func protoJSONCodec(t reflect.Type, isStrict bool) codec {
 func decodeStrictly(src []byte, into reflect.Value) error {
 	d := json.NewDecoder(bytes.NewReader(src))
 	d.DisallowUnknownFields()
-	return d.Decode(into.Addr().Interface())
+	err := d.Decode(into.Addr().Interface())
+	plainjson.DropLocalZones(src, into.Addr().Interface())
+	return err
 }
 
 // Take implements plan.Host.

@@ -10,7 +10,7 @@ import msgspec
 import pytest
 
 import statefun_kafka as sf
-from statefun_kafka._app.messages import CALL, ID, REPLY_TO, SENT
+from statefun_kafka._app.messages import CALL, ID, REPLY_TO, SENT, UNTAKEN
 from statefun_kafka._wire.protobuf import address, function_head, header, read_headers
 from statefun_kafka.testing._answer import read_answer, read_value, write_call
 from statefun_kafka.workflow import Cancel, Cancelled, Failed, Failure, Restart, Retry, Workflow
@@ -146,7 +146,8 @@ def what_can_follow(chance, app, answer):
 
     timers = [partial(tuple, (TARGET, each.value)) for each in answer.delayed if each.target]
     steps = [partial(report, output) for egress, output in answer.outputs if egress != "t/kafka"]
-    return [partial(reply, each) for each in answer.messages] + timers + steps
+    calls = [each for each in answer.messages if UNTAKEN not in dict(read_headers(each.value))]
+    return [partial(reply, each) for each in calls] + timers + steps
 
 
 @pytest.mark.parametrize("seed", range(150))

@@ -117,7 +117,7 @@ func New(t TB, app *sf.App, options ...Option) *Kit {
 	t.Cleanup(k.end)
 	k.harness = statefuntest.NewWith(harnessTest{k}, k.functions(), append(s.harness, statefuntest.Deployed(k.deployment()))...)
 	statefuntest.Watch(k.harness, statefuntest.Watcher{
-		Logger: k.log.logger(), Output: k.takeOutput, Invalid: k.takeInvalid,
+		Logger: k.log.logger(), Output: k.takeOutput, Invalid: k.takeInvalid, Untaken: k.takeUntaken,
 		Leads: func(from, to statefun.TypeName) bool { return k.app.Leads(from, to) }, // Deploy replaces k.app.
 	})
 	k.startSchedules()

@@ -41,19 +41,19 @@ type record struct {
 	value []byte
 }
 
-// A DeadLetter is a record that could not be read or was refused as invalid, or a failed request
-// whose function wants no answer.
+// A DeadLetter is a record that could not be read or was refused as invalid, a failed request
+// whose function wants no answer, or a message that no run of a workflow has taken.
 type DeadLetter struct {
-	// Topic is empty for a request.
+	// Topic is empty for all but a record.
 	Topic string
-	// Key is that of the record or the request.
+	// Key is that of the record or the request, or the id of the run.
 	Key    string
 	Reason string
 }
 
 // String says what has failed, and why.
 func (d DeadLetter) String() string {
-	return fmt.Sprintf("%s, key %q: %s", cmp.Or(d.Topic, "a request"), d.Key, d.Reason)
+	return fmt.Sprintf("%s, key %q: %s", cmp.Or(d.Topic, "a request or a message"), d.Key, d.Reason)
 }
 
 // DeadLetters returns the dead letters since the last look.
@@ -278,4 +278,8 @@ func decodeValue(data []byte, into any, isAllJSON bool) error {
 		return decoder.Decode(into)
 	}
 	return nil
+}
+
+func (k *Kit) takeUntaken(at protocol.Address, reason string) {
+	k.deadLetters = append(k.deadLetters, DeadLetter{Key: at.ID, Reason: at.Type.String() + ": " + reason})
 }

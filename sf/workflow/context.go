@@ -84,5 +84,6 @@ func (ctx *Context) WithoutCancel() *Context { return &Context{ctx.scope.Without
 // Restart returns an error that Run returns to begin anew: with another start, an empty journal, and the
 // newest version of the code. A loop without an end needs that, because the journal is limited.
 //
-// Signals stay, and so do those who wait for the result. The compensations are dropped.
+// Signals stay, and so do those who wait for the result. The compensations are dropped. A [Child] must have
+// ended, unless it was started in [Context.WithoutCancel].
 func (ctx *Context) Restart(start any) error { return ctx.scope.Restart(start) }

@@ -44,6 +44,7 @@ func courier[M any](filler int, fetched M, passed *[]string) *sf.App {
 }
 
 func TestARunStillFitsNewerCodeAfterOlderCodeHasPassedOnItsValues(t *testing.T) {
+	t.Setenv("STATEFUN_REMOVED_KEYS", "tip,note")
 	for name, c := range map[string]struct {
 		filler         int
 		start, fetched wide
@@ -92,6 +93,7 @@ func heraldOf[M any](t *testing.T) statefun.Function {
 
 // The kit has one process at a time. Here the newer one has the run in its cache when the older one joins.
 func TestACachedRunLosesTheFieldsThatOlderCodeHasRemoved(t *testing.T) {
+	t.Setenv("STATEFUN_REMOVED_KEYS", "tip,note")
 	newer, older, calls := heraldOf[wide](t), heraldOf[narrow](t), 0
 	front := newer
 	front.Invoke = func(ctx *statefun.Context, m statefun.Message) error {

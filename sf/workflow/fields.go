@@ -16,7 +16,10 @@ import (
 type Signal[M any] struct{ signal runs.Signal }
 
 // Receive waits for the next signal.
-func (s Signal[M]) Receive(ctx *Context) (M, error) { return s.Next(ctx).Get(ctx) }
+func (s Signal[M]) Receive(ctx *Context) (M, error) {
+	ctx.scope.CheckReceive(&s.signal)
+	return s.Next(ctx).Get(ctx)
+}
 
 // Next is Receive as a Future. It takes a signal only while the code waits for it, so a Future that has
 // lost a [Select] takes none away from a later one.

@@ -94,6 +94,12 @@ func Keep(d time.Duration) sf.Input {
 	return newSetting("Keep", func(in *declaration, _ string) { in.engine.Keep = d })
 }
 
+// DropUntaken drops a signal or a start that no run takes, which otherwise becomes a dead letter. It is for
+// a workflow that gets surplus signals on purpose.
+func DropUntaken() sf.Input {
+	return newSetting("DropUntaken()", func(d *declaration, _ string) { d.engine.DropsUntaken = true })
+}
+
 // KeepFailed says how long a failed or cancelled run is kept with its steps, so that an operator can retry
 // it. The default is 14 days.
 func KeepFailed(d time.Duration) sf.Input {

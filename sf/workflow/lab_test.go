@@ -77,7 +77,7 @@ func newLab(t *testing.T, code script, options ...sftest.Option) *lab {
 
 func (l *lab) app(code script, inputs ...sf.Input) *sf.App {
 	work := workflow.Do(l.work)
-	inputs = append(inputs, sf.In[Go]{Topic: "starts"}, sf.In[Note]{Topic: "notes"}, workflow.Web())
+	inputs = append(inputs, sf.In[Go]{Topic: "starts"}, sf.In[Note]{Topic: "notes"}, workflow.Web(), workflow.DropUntaken())
 	return sf.New("lab", sf.Options{BacklogOrder: sf.ByArrival}, workflow.Func("flow", Flow{Code: code, Work: work, Export: workflow.Do(l.work)}, inputs...), workflow.Func("part", Part{Work: work}))
 }
 

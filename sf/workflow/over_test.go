@@ -101,7 +101,7 @@ func TestWhatWasInTimeCountsUnderALimitThatIsSetLate(t *testing.T) {
 			}
 			flow := Flow{Code: code, Work: workflow.Do((&lab{}).work), Export: workflow.Do((&lab{}).work)}
 			l := &lab{t: t, Kit: sftest.New(t, sf.New("lab", sf.Options{BacklogOrder: order}, workflow.Func("part", Part{Work: flow.Work}),
-				workflow.Func("flow", flow, sf.In[Go]{Topic: "starts"}, sf.In[Note]{Topic: "notes"})))}
+				workflow.Func("flow", flow, sf.In[Go]{Topic: "starts"}, sf.In[Note]{Topic: "notes"}, workflow.DropUntaken())))}
 			l.start()
 			l.Advance(at)
 			l.Produce("notes", "a", Note{"yes"})

@@ -205,7 +205,12 @@ func randomCode(seed uint64) script {
 				_, err = f.Note.Receive(short)
 				stop()
 			case 5:
-				_, err = workflow.Select(ctx, f.Work.Start(ctx, what), ctx.After(minutes), f.Note.Next(ctx))
+				work, late, note := f.Work.Start(ctx, what), ctx.After(minutes), f.Note.Next(ctx)
+				if first, failure := workflow.Select(ctx, work, late, note); first == 2 && failure == nil {
+					_, err = note.Get(ctx)
+				} else {
+					err = failure
+				}
 			case 6:
 				futures = append(futures, f.Part.Start(ctx, what, Go{"child " + what}))
 			case 7:

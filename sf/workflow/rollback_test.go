@@ -20,6 +20,7 @@ type sparse struct {
 func (sparse) TypeName() string { return "lab/Payment" }
 
 func TestARunLosesAnUnknownFieldAlsoIfOlderCodeWritesMoreBytes(t *testing.T) {
+	t.Setenv("STATEFUN_REMOVED_KEYS", "tip,note")
 	var passed []string
 	value := sparse{Cents: 5, Tip: 1}
 	k := sftest.New(t, courier(0, value, &passed))

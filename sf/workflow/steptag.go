@@ -47,7 +47,7 @@ func (d *declaration) bindStep(field *stepField, declared reflect.StructField, i
 	case slices.ContainsFunc(app.Services, func(service plan.Service) bool { return service.ID == statefun.TypeName(s.Egress()) }):
 		d.refuse("the step %s and a service are both the egress %s: give one of them another name", name, s.Egress())
 	case i < 0:
-		s.Do = d.caller(f)
+		s.Do, s.IsMethod = d.caller(f), f.receiver != nil
 		app.Steps = append(app.Steps, &plan.Step{Step: s, Field: name, Tag: tag, Function: f})
 	case app.Steps[i].Function != f || app.Steps[i].Tag != tag:
 		d.refuse("%s and %s are both the step %q: give each its own name, or both the same tag and the same value of workflow.Do",
@@ -67,7 +67,12 @@ func (d *declaration) caller(f *stepFunction) func(context.Context, reflect.Valu
 		if f.receiver == nil {
 			return f.call(ctx, nil, in)
 		}
-		return f.call(ctx, d.newStruct().Interface(), in)
+		own := d.newStruct()
+		out, err := f.call(ctx, own.Interface(), in)
+		if field := d.ChangedField(own.Elem(), d.Prototype()); field != "" && err == nil {
+			err = runs.Unstored("the step has changed " + field + " in its own copy of the struct, which Run never sees: return the value from a workflow.Step")
+		}
+		return out, err
 	}
 }
 

@@ -109,6 +109,9 @@ func (d *declaration) runner(code reflect.Value) func(*runs.Scope, reflect.Value
 		for _, i := range d.dependencies {
 			own.Elem().Field(i).SetZero()
 		}
+		before := reflect.New(own.Elem().Type()).Elem()
+		before.Set(own.Elem())
+		scope.WatchStruct(func() string { return d.ChangedField(own.Elem(), before) })
 		results := code.Call([]reflect.Value{own, reflect.ValueOf(&Context{scope}), start})
 		err, _ := results[len(results)-1].Interface().(error)
 		return results[0], err

@@ -30,6 +30,8 @@ type Watcher struct {
 	Output func(from protocol.Address, output protocol.EgressMessage)
 	// Invalid reports whether it takes a message that a function has refused. If not, the delivery fails.
 	Invalid func(m WireMessage, reason error) bool
+	// Untaken takes a message of which a workflow asks for a dead letter.
+	Untaken func(at protocol.Address, reason string)
 	// Leads reports whether the messages of one function can lead to another.
 	Leads func(from, to statefun.TypeName) bool
 }

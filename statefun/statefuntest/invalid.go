@@ -6,6 +6,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/httprequest"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
@@ -20,7 +21,7 @@ type DeadLetter struct {
 // of a function, a timer, a service or a web client still fails the test, because a worker makes no dead letter of it.
 func KeepDeadLetters() Option { return func(h *Harness) { h.keepInvalid = true } }
 
-// DeadLetters are the invalid records since the last look. There are none without [KeepDeadLetters].
+// DeadLetters are the invalid records since the last look, with [KeepDeadLetters], and the messages that no workflow has taken.
 func (h *Harness) DeadLetters() []DeadLetter {
 	letters := h.deadLetters
 	h.deadLetters = nil
@@ -50,6 +51,20 @@ func (h *Harness) process(target protocol.Address, batch []message) {
 	if len(rest) > 0 {
 		h.process(target, rest)
 	}
+}
+
+// keepUntaken reports whether a message to the sender's own address is one that a workflow has not taken.
+func (h *Harness) keepUntaken(self protocol.Address, argument []byte) bool {
+	plain, reason := workflow.Untaken(argument)
+	switch {
+	case reason == "":
+		return false
+	case h.watcher != nil && h.watcher.Untaken != nil:
+		h.watcher.Untaken(self, reason)
+	default:
+		h.deadLetters = append(h.deadLetters, DeadLetter{fromWire(self), messageOf(plain), &statefun.InvalidMessageError{Err: errors.New(reason)}})
+	}
+	return true
 }
 
 // isRecord reports whether a message stands for a record of a topic. The answer of a service has no caller either.

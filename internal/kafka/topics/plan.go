@@ -206,7 +206,7 @@ func (p *Plan) wanted(c *cluster, ingresses []Topic) []Topic {
 		}),
 		topic(p.DeadLetterName(), RoleDeadLetter, 1, map[string]string{
 			cleanupPolicy: "delete",
-			retentionMs:   milliseconds(deadLetterRetention),
+			retentionMs:   "-1", // A dead letter may be the only trace of a payment.
 		}),
 	}
 }

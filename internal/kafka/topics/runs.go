@@ -13,7 +13,7 @@ func (p *Plan) Runs() Topic {
 	changelog, _ := p.Topic(RoleChangelog)
 	return Topic{
 		Name: RunsName(p.ApplicationID), Role: RoleRuns, Partitions: 1, Replication: cmp.Or(changelog.Replication, brokerDefault),
-		Configs: map[string]string{cleanupPolicy: "delete", retentionMs: milliseconds(deadLetterRetention)},
+		Configs: map[string]string{cleanupPolicy: "delete", retentionMs: milliseconds(runsRetention)},
 	}
 }
 

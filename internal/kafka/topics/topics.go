@@ -6,7 +6,7 @@
 //	<app>-mailbox      N partitions, messages between workers. Its owner deletes what is done; retention never may, or a
 //	                   message that waits out a long stop is gone.
 //	<app>-changelog    N partitions, compacted. Deleting by age would delete state.
-//	<app>-dead-letter  messages that nobody could process, with the retention of an ordinary topic.
+//	<app>-dead-letter  messages that nobody could process. They stay until an operator deletes them.
 //
 // All three take every record that an ingress topic takes, plus the envelope: a message that fits nowhere could never move.
 //
@@ -67,8 +67,8 @@ const (
 	// topic of all transactions, which takes a few seconds.
 	defaultProbeTimeout = 15 * time.Second
 
-	// deadLetterRetention gives people two weeks to look at what failed.
-	deadLetterRetention = 14 * 24 * time.Hour
+	// runsRetention gives people two weeks to look at what failed.
+	runsRetention = 14 * 24 * time.Hour
 )
 
 // Topic is one topic of the application, as it is or as it would be created.

@@ -111,7 +111,7 @@ func testPlanOfANewApplication(t *testing.T) {
 	}{
 		"app-mailbox":     {6, "map[cleanup.policy:delete max.message.bytes:2065536 retention.bytes:-1 retention.ms:-1]"},
 		"app-changelog":   {6, "map[cleanup.policy:compact delete.retention.ms:86400000 max.message.bytes:2065536 min.cleanable.dirty.ratio:0.1 retention.bytes:-1 retention.ms:-1 segment.bytes:67108864 segment.ms:600000]"},
-		"app-dead-letter": {1, "map[cleanup.policy:delete max.message.bytes:2065536 retention.ms:1209600000]"},
+		"app-dead-letter": {1, "map[cleanup.policy:delete max.message.bytes:2065536 retention.ms:-1]"},
 	}
 	for _, topic := range p.Missing() {
 		w := want[topic.Name]

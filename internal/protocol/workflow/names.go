@@ -69,6 +69,9 @@ const (
 	// RefusedHeader is on the answer by which a workflow refuses the message of a web client. The worker
 	// keeps that message as a dead letter, unless its client still waits.
 	RefusedHeader = "statefun.workflow/refused"
+	// UntakenHeader is on a message that no code has taken, and which a workflow sends to its own address.
+	// The worker keeps it as a dead letter, with the value of the header as the reason.
+	UntakenHeader = "statefun.workflow/untaken"
 )
 
 // ReplyToWindow is the value of ReplyHeader in a reply to a window that does not take its type.

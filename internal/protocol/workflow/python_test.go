@@ -47,8 +47,9 @@ func TestPythonHasTheSameNames(t *testing.T) {
 	t.Parallel()
 	sources := pythonSources(t)
 	for file, constants := range map[string]map[string]any{
-		"_app/messages.py": {"CALL": CallHeader, "REPLY_TO": ReplyHeader, "WAITING": WaitingHeader, "VERSION": VersionHeader, "FIRED": FiredHeader},
-		"_app/steps.py":    {"RUN": RunHeader, "STOP": StopHeader, "LARGEST_RESULT": ResultBytes, "LARGEST_ARGUMENTS": ArgumentsBytes},
+		"_app/messages.py": {"CALL": CallHeader, "REPLY_TO": ReplyHeader, "WAITING": WaitingHeader, "VERSION": VersionHeader, "FIRED": FiredHeader,
+			"UNTAKEN": UntakenHeader},
+		"_app/steps.py": {"RUN": RunHeader, "STOP": StopHeader, "LARGEST_RESULT": ResultBytes, "LARGEST_ARGUMENTS": ArgumentsBytes},
 		"workflow/_address/replies.py": {
 			"PURPOSE": PurposeHeader, "_REFUSED": RefusedHeader, "OUTCOME": OutcomeHeader, "ACCEPTED": OutcomeAccepted, "FAILED": OutcomeFailure,
 			"STATE": StateHeader, "START": PurposeStart, "SIGNAL": PurposeSignal, "OTHER": PurposeOther,
@@ -81,7 +82,7 @@ func TestPythonHasNoFurtherTypeOrHeader(t *testing.T) {
 	known := []string{
 		StatusType, JournalType, InboxType, EndedType, HistoryType, PageType, RetryType, CancelType, ResultType, WakeType, FailureType, DoneType,
 		ReturnedType, PreviewType, Previewer.Type.String(), CallHeader, ReplyHeader, WaitingHeader, VersionHeader, AgainHeader, FiredHeader,
-		PurposeHeader, RefusedHeader, OverlapHeader, RunHeader, StopHeader, RestartType, AnewHeader,
+		PurposeHeader, RefusedHeader, OverlapHeader, RunHeader, StopHeader, RestartType, AnewHeader, UntakenHeader,
 	}
 	name := regexp.MustCompile(`"(statefun\.workflow/[\w-]+|statefun\.http/[a-z]+)"`)
 	for file, source := range pythonSources(t) {

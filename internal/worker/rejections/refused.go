@@ -18,9 +18,12 @@ import (
 const refusedKey = workflow.RefusedHeader
 
 // KeepUnheardRefusals makes a dead letter of each message that a call has refused and whose web
-// client does not wait. That client got 202, and may never ask again. Call it BEFORE the answer is
-// applied, while the call still has its messages.
+// client does not wait. That client got 202, and may never ask again. The same goes for the messages
+// that no code has taken. Call it BEFORE the answer is applied, while the call still has its messages.
 func (h *Handler) KeepUnheardRefusals(c *calls.Call) {
+	for _, m := range c.Untaken {
+		h.giveUp(c, m.Envelope, "a workflow has not taken a message", errors.New(m.Reason))
+	}
 	for i := range c.Effects.Messages {
 		answer := &c.Effects.Messages[i]
 		if !web.IsRequest(&answer.Target) {
@@ -43,15 +46,18 @@ func (h *Handler) keepRefused(c *calls.Call, request protocol.Address, why error
 	if at < 0 {
 		return
 	}
+	message := protocol.Envelope{Target: c.Target, Invocation: c.Invocations()[at]}
+	h.giveUp(c, message, "a workflow has refused a message whose web client does not wait", why)
+}
+
+func (h *Handler) giveUp(c *calls.Call, message protocol.Envelope, what string, why error) {
 	level, hidden := h.Failures.Warnings.Level(c.Target.Type, why, h.State.Now())
-	h.Log.Log(c.Context, level, "a workflow has refused a message whose web client does not wait", "address", c.Target.String(),
-		"error", why, "hidden_before", hidden)
+	h.Log.Log(c.Context, level, what, "address", c.Target.String(), "error", why, "hidden_before", hidden)
 	if c.Spec.OnFailure == module.FailureSkip {
 		h.Failures.Loop.Skipped(c.Target.Type, 1, h.State.Now())
 		return
 	}
-	message := task.Dropped{Envelope: protocol.Envelope{Target: c.Target, Invocation: c.Invocations()[at]}}
-	h.DeadLetter(c.Task.Partition, message, why)
+	h.DeadLetter(c.Task.Partition, task.Dropped{Envelope: message}, why)
 }
 
 // refusalIn returns the reason of an answer that is a refusal, and is empty for all other answers.

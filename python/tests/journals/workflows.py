@@ -258,6 +258,9 @@ def app_of(story: str) -> sf.App:
 
         options = {"version": 2, "earlier": {1: flow_1}}
 
+    if "drop_untaken" in signature(sf.App.workflow).parameters:  # as the releases of these stories do
+        options = {**options, "drop_untaken": True}
+
     @app.workflow("flow", signals=[Note], **options)
     async def flow(wf: Workflow, start: Start) -> Any:
         return await globals()[name](wf, start, step)

@@ -33,6 +33,8 @@ func (b *body) checkCall(call *ast.CallExpr) {
 	name := b.imported(call.Fun)
 	isClock := name == "time.Now" || name == "time.Since" || name == "time.Until"
 	switch {
+	case name == "errors.Is" || name == "errors.As" || name == "errors.AsType":
+		b.checkErrorCall(call, name)
 	case name == "" || b.role == ofOthers || b.isArgumentOf(call, harmless...) || isClock && b.isStopwatch(call):
 	case b.role == ofWorkflow:
 		if advice := adviceForWorkflow(name); advice != "" {

@@ -25,6 +25,7 @@ type source struct {
 	functions []*ast.FuncDecl
 	code      map[types.Object]*ast.FuncDecl
 	fields    map[types.Object]*ast.Field // of structs, and parameters
+	madeBy    map[types.Object]ast.Expr   // the function whose result a declaration gives to a variable
 	intended  map[string]bool             // by FILE:LINE
 }
 
@@ -52,6 +53,7 @@ func locate(compiled string) (file string, isThere bool) {
 // readPackageOf reads the package that a file belongs to.
 func readPackageOf(own string) *source {
 	s := &source{files: token.NewFileSet(), code: map[types.Object]*ast.FuncDecl{}, fields: map[types.Object]*ast.Field{}, intended: map[string]bool{}}
+	s.madeBy = map[types.Object]ast.Expr{}
 	first := s.parse(own)
 	if first == nil {
 		return s
@@ -106,6 +108,8 @@ func (s *source) index(file *ast.File) {
 			if object := s.info.Defs[n.Name]; n.Body != nil && object != nil {
 				s.functions, s.code[object] = append(s.functions, n), n
 			}
+		case *ast.ValueSpec:
+			s.indexValues(n)
 		case *ast.Field:
 			for _, name := range n.Names {
 				s.fields[s.info.Defs[name]] = n
@@ -113,6 +117,14 @@ func (s *source) index(file *ast.File) {
 		}
 	}
 	delete(s.fields, nil) // It stands for all names that the check has left unknown.
+}
+
+func (s *source) indexValues(n *ast.ValueSpec) {
+	for i, value := range n.Values {
+		if call, is := value.(*ast.CallExpr); is && len(n.Values) == len(n.Names) && s.info.Defs[n.Names[i]] != nil {
+			s.madeBy[s.info.Defs[n.Names[i]]] = call.Fun
+		}
+	}
 }
 
 type emptyImports struct{}

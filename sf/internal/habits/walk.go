@@ -74,6 +74,10 @@ func (w *walk) visit(f *ast.FuncDecl, as role) {
 			if as == ofWorkflow {
 				b.warn(n, "a workflow starts a goroutine, which a replay cannot repeat: begin steps with Start, and wait with workflow.Select or workflow.All")
 			}
+		case *ast.DeferStmt:
+			b.checkDefer(n)
+		case *ast.BinaryExpr:
+			b.checkComparison(n)
 		case *ast.CallExpr:
 			b.checkCall(n)
 			if callee := w.code[w.object(n.Fun)]; callee != nil {

@@ -34,6 +34,8 @@ type Host interface {
 	ParseDuration(text string) (d time.Duration, ok bool)
 	// BindShared binds a setting or a dependency.
 	BindShared(field reflect.StructField)
+	// ChangedField names a field in which two structs differ, or is empty.
+	ChangedField(a, b reflect.Value) string
 	// IsOwnField reports whether a type is an output, a timer or a map of package sf.
 	IsOwnField(t reflect.Type) bool
 

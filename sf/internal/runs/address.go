@@ -28,6 +28,7 @@ type address struct {
 	verified int
 
 	// These are of the message at hand, as is the ctx of the states.
+	message   statefun.Message
 	id        string
 	at        int64
 	from      *caller // nil for a record, an operator and the worker
@@ -95,6 +96,7 @@ func (a *address) commit() error {
 		}
 		a.status = encode(a.run.status(a.box.count()))
 	}
+	a.watchEarly()
 	head, err := a.write()
 	if err != nil || a.j == nil || len(a.j.Steps) <= shortRun {
 		return err
@@ -124,7 +126,7 @@ func header(m statefun.Message, key string) string {
 // note reads who has sent a message, and when.
 func (a *address) note(ctx *statefun.Context, m statefun.Message) {
 	at, isIdentified := ctx.MessageTime()
-	a.ctx, a.at, a.id, a.from, a.probe = ctx, at.UnixMilli(), "", nil, nil
+	a.ctx, a.at, a.id, a.from, a.probe, a.message = ctx, at.UnixMilli(), "", nil, nil, m
 	if isIdentified {
 		a.id = ctx.MessageID()
 	}
@@ -152,6 +154,10 @@ func (a *address) isVersionMeant() bool {
 
 func (a *address) take(m statefun.Message) error {
 	t := m.Type()
+	if reason := header(m, wire.UntakenHeader); reason != "" && a.from != nil && a.from.address() == a.self {
+		a.warn("a message, because its worker is too old to keep it as a dead letter", "type", string(t), "reason", reason)
+		return nil
+	}
 	if a.from != nil && a.asker() == nil && t != wire.WakeType {
 		if isReply, err := a.takeReply(m); isReply || err != nil {
 			return err
@@ -283,6 +289,7 @@ func (a *address) takeReply(m statefun.Message) (isReply bool, err error) {
 		return true, invalid(fmt.Errorf("the reply to %q is a %s, and its field takes a %s", o.Name, t, o.result.Name))
 	case !isNamed && !isOwn:
 		a.warn("a reply for which no call waits", "type", string(t), "from", a.from.Function)
+		a.giveUp(statefun.Encoded(t, m.Bytes()), "it is no signal, and no call waits for it")
 	}
 	return !isOwn, nil
 }

@@ -32,6 +32,8 @@ type Workflow struct {
 	// Keep is how long a result is kept, and KeepFailed how long the journal of a failed run.
 	Keep, KeepFailed time.Duration
 	HasSchedule      bool
+	// DropsUntaken spares the messages that no code takes their dead letters.
+	DropsUntaken bool
 	// NilAdvice follows the text of a panic over a nil pointer.
 	NilAdvice string
 	Cache     *Cache
@@ -56,7 +58,11 @@ type Version struct {
 
 // Function returns the workflow for the SDK, whose Handler then also serves the steps.
 func (w *Workflow) Function() statefun.Function {
-	w.specs = newSpecs(w.Keep, w.KeepFailed)
+	keepEarly := w.Keep
+	if !w.DropsUntaken { // The state outlasts the timer of watchEarly, which later messages may overtake.
+		keepEarly = max(w.Keep+w.KeepFailed, w.Keep)
+	}
+	w.specs = newSpecs(w.Keep, keepEarly, w.KeepFailed)
 	var served []*steps.Step
 	for _, s := range w.Steps {
 		s.Bind = s.bind

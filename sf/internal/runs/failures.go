@@ -34,6 +34,9 @@ var (
 	errUnstored = NewError("UnstoredResult", "")
 )
 
+// Unstored returns the error for a step that has done its work, but has lost a result. It ends the run.
+func Unstored(reason string) error { return &Error{codes: errUnstored.codes, reason: reason} }
+
 // Error is the reason.
 func (e *Error) Error() string { return e.reason }
 

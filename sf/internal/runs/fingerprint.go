@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/jsontype"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/unread"
 )
 
 // This file decides whether a step gets the same value in a replay. Journals store its digests, so
@@ -32,19 +33,28 @@ func inputOf(payload []byte, values ...reflect.Value) input { return input{paylo
 // checksumDigits begin the text of an input. They spare a replay the fingerprint while the bytes are the same.
 const checksumDigits = 8
 
-// text returns entry.Input.
+// text returns entry.Input. A value with an encoding of its own may have a second digest in the middle.
 func (in input) text() string {
 	if in.values == nil {
 		return ""
 	}
-	return in.checksum() + fingerprint(in.values...)
+	var p printer
+	exact := p.digest(in.values)
+	if !p.hasOwnObject {
+		return in.checksum() + exact
+	}
+	return in.checksum() + in.canonical() + exact
 }
+
+// canonical is a fingerprint in which, also within an own encoding, the order of keys and zeros do not count.
+func (in input) canonical() string { return (&printer{isCanonical: true}).digest(in.values) }
 
 func (in input) matches(text string) bool {
 	if text == "" || in.values == nil {
 		return text == in.text()
 	}
-	return strings.HasPrefix(text, in.checksum()) || strings.HasSuffix(text, fingerprint(in.values...))
+	return strings.HasPrefix(text, in.checksum()) || strings.HasSuffix(text, fingerprint(in.values...)) ||
+		strings.HasPrefix(text[min(checksumDigits, len(text)):], in.canonical())
 }
 
 func (in input) checksum() string {
@@ -60,35 +70,47 @@ func digest(text string, size int) string {
 
 // fingerprint is a digest of values that can be encoded. The order of fields does not count, and neither
 // do fields with the zero value. So a struct can get a new field while runs are under way.
-func fingerprint(values ...reflect.Value) string {
+func fingerprint(values ...reflect.Value) string { return new(printer).digest(values) }
+
+// A printer writes the text of which a fingerprint is the digest.
+type printer struct {
+	isCanonical  bool
+	hasOwnObject bool // A type with its own encoding has written an object.
+}
+
+func (p *printer) digest(values []reflect.Value) string {
 	var text []byte
 	for _, v := range values {
-		text = append(appendValue(text, v), ';')
+		text = append(p.appendValue(text, v), ';')
 	}
 	return digest(string(text), 8)
 }
 
 var protoType = reflect.TypeFor[proto.Message]()
 
-func appendValue(b []byte, v reflect.Value) []byte {
+func (p *printer) appendValue(b []byte, v reflect.Value) []byte {
 	switch t, kind := v.Type(), v.Kind(); {
 	case (kind == reflect.Pointer || kind == reflect.Interface) && v.IsNil():
 		return append(b, "nil"...)
 	case kind == reflect.Pointer && t.Implements(protoType) && isGenerated(t.Elem()):
 		return appendMessage(b, v.Interface().(proto.Message).ProtoReflect())
 	case kind == reflect.Pointer || kind == reflect.Interface:
-		return appendValue(b, v.Elem())
+		return p.appendValue(b, v.Elem())
 	case t.PkgPath() != "" && jsontype.HasOwnEncoding(t) && v.CanInterface():
 		copied := reflect.New(t) // MarshalJSON may have a pointer receiver.
 		copied.Elem().Set(v)
 		text, _ := json.Marshal(copied.Interface()) // It has been encoded before.
+		p.hasOwnObject = p.hasOwnObject || slices.Contains(text, '{')
+		if p.isCanonical {
+			text = unread.Canonical(text)
+		}
 		return append(b, text...)
 	case kind == reflect.Struct:
-		return appendSorted(b, fieldsOf(nil, v))
+		return appendSorted(b, p.fieldsOf(nil, v))
 	case kind == reflect.Map:
 		var entries []string
 		for key, value := range v.Seq2() {
-			entries = append(entries, string(appendValue(append(appendValue(nil, key), ':'), value)))
+			entries = append(entries, string(p.appendValue(append(p.appendValue(nil, key), ':'), value)))
 		}
 		return appendSorted(b, entries)
 	case kind == reflect.Slice && t.Elem().Kind() == reflect.Uint8:
@@ -96,7 +118,7 @@ func appendValue(b []byte, v reflect.Value) []byte {
 	case kind == reflect.Slice || kind == reflect.Array:
 		b = append(b, '[')
 		for i := range v.Len() {
-			b = append(appendValue(b, v.Index(i)), ',')
+			b = append(p.appendValue(b, v.Index(i)), ',')
 		}
 		return append(b, ']')
 	}
@@ -125,18 +147,18 @@ func appendScalar(b []byte, v reflect.Value) []byte {
 }
 
 // fieldsOf appends the fields that JSON writes, by their names there.
-func fieldsOf(fields []string, v reflect.Value) []string {
+func (p *printer) fieldsOf(fields []string, v reflect.Value) []string {
 	for field, value := range v.Fields() {
 		tag := field.Tag.Get("json")
 		name, _, _ := strings.Cut(tag, ",")
 		switch {
 		case tag == "-" || !field.IsExported() && !field.Anonymous || value.IsZero():
 		case name == "" && field.Anonymous && reflect.Indirect(value).Kind() == reflect.Struct:
-			fields = fieldsOf(fields, reflect.Indirect(value))
+			fields = p.fieldsOf(fields, reflect.Indirect(value))
 		case name == "":
-			fields = append(fields, field.Name+":"+string(appendValue(nil, value)))
+			fields = append(fields, field.Name+":"+string(p.appendValue(nil, value)))
 		default:
-			fields = append(fields, name+":"+string(appendValue(nil, value)))
+			fields = append(fields, name+":"+string(p.appendValue(nil, value)))
 		}
 	}
 	return fields
@@ -173,6 +195,6 @@ func appendProto(b []byte, v protoreflect.Value) []byte {
 		}
 		return appendSorted(b, entries)
 	default:
-		return appendValue(b, reflect.ValueOf(value))
+		return new(printer).appendValue(b, reflect.ValueOf(value))
 	}
 }

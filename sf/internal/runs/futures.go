@@ -15,6 +15,7 @@ func (s *Scope) Get(o *Op, into reflect.Value) error {
 	if _, err := s.await(o); err != nil {
 		return err
 	}
+	o.isRead = true
 	switch {
 	case o.err != nil:
 		return o.err
@@ -49,7 +50,19 @@ func (s *Scope) Select(ops ...*Op) (first int, err error) {
 	case s.wasOverBefore(ops[first].entry):
 		return -1, cmp.Or(s.over(), s.past())
 	}
+	s.run.selected = nil
+	if ops[first].isReceive {
+		s.run.selected = ops[first]
+	}
 	return first, nil
+}
+
+// CheckReceive is called before the code waits for one signal alone. The code of a test fails if it may
+// mean the signal that a Future has taken already.
+func (s *Scope) CheckReceive(signal *Signal) {
+	if r := s.run; r.enter() == nil && r.InTest && r.selected != nil && !r.selected.isRead && r.selected.result == signal.Type {
+		r.abort(errors.New("the signal that has won Select is unread, and Receive would wait for a further one: call Get of its Future"))
+	}
 }
 
 // await waits until one of the steps has its result or is refused, and returns the index of the first.

@@ -52,8 +52,11 @@ func (e *entry) hasRequest() bool { return e.is(kindRun, kindCall, kindSend) }
 var number = regexp.MustCompile(` #\d+$`)
 
 // request is equal for steps that ask the same of the same receiver, and undo the same step if any.
-func (e *entry) request() string {
-	return digest(number.ReplaceAllString(e.place(), "")+" "+e.Input[min(checksumDigits, len(e.Input)):], 8)
+func (e *entry) request() string { return e.requestAt(min(checksumDigits, len(e.Input))) }
+
+// requestAt takes the digest at a place in the input, which may have two.
+func (e *entry) requestAt(at int) string {
+	return digest(number.ReplaceAllString(e.place(), "")+" "+e.Input[at:min(at+fingerprintDigits, len(e.Input))], 8)
 }
 
 func (j *journal) key(e *entry) string {
@@ -123,6 +126,9 @@ func (k *keyring) assign(j *journal, e *entry, text string) {
 		return
 	}
 	byPlace, request := j.key(e), e.request()
+	if k.offered[request] == nil { // An entry of 0.9.0 has only the last digest.
+		request = e.requestAt(max(len(e.Input)-fingerprintDigits, 0))
+	}
 	free := k.offered[request]
 	for len(free) > 0 && k.taken[free[0]] {
 		free = free[1:]

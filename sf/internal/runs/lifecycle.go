@@ -97,6 +97,9 @@ func (a *address) beginFirst(j *journal, t *Type, start *packed) (err error) {
 	if a.from != nil {
 		j.Waiting = a.from.Waiting
 	}
+	if err := a.giveUpKept(); err != nil {
+		return err
+	}
 	if err := a.begin(j); err != nil {
 		return err
 	}
@@ -234,6 +237,11 @@ func (a *address) conclude(state string, result *packed, failure *Error) {
 	end := &wire.End{
 		Run: j.Run, First: j.First, Epoch: j.Epoch, State: state, Version: strconv.Itoa(j.version()), Steps: len(j.Steps),
 		Began: j.Began, At: e.At, Cancel: e.Cancel, Step: j.lastStep(failure),
+	}
+	isForced := (a.run == nil || a.run.outcome == nil) && len(j.Steps) > 0
+	if isForRetry := (state == wire.Failed || isForced) && a.damage == nil; !isForRetry && !a.DropsUntaken {
+		a.giveUpSignals(runHasEnded, a.box.Signals...)
+		a.box = inbox{}
 	}
 	a.stopCode()
 	callers := j.Callers

@@ -1,18 +1,17 @@
 package runs
 
 import (
-	"bytes"
-	"encoding/json"
 	"reflect"
 
 	wire "github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/unread"
 )
 
 // During a deployment, and after a rollback, a journal can have a value with a field that this code does
 // not know: a newer process has made the step, or has taken the start or the signal. If this code passed
 // the value on, the newer code would pass on more in its replay, and the run would never fit it again.
 //
-// So before a run begins a step, the journal loses the fields that the code has not seen. The run is then
+// So before a run begins a step, the journal loses such fields, if they may go. The run is then
 // the one that it would be if only processes with this code had taken part.
 
 // A narrowing is a stored value without the fields that its type lacks.
@@ -21,60 +20,31 @@ type narrowing struct {
 	seen  *packed
 }
 
-// noteSeen takes a value that was just read from p, before the code can change it.
+// noteSeen takes a value that was just read from p, before the code can change it. Unless all that the
+// code cannot see is zero or may go, the run waits for other code.
 func (r *run) noteSeen(t *Type, e *entry, p *packed, value reflect.Value) {
-	if !t.IsJSON || len(p.Value) == 0 || p.Value[0] != '{' && p.Value[0] != '[' {
-		return
+	rest, dropped := t.withoutUnread(p.Value, value)
+	// 0.9.0 has stored a message that it could not rewrite as it came, with the keys of its producer.
+	if err := dropped.Lost(t.Go); err != nil && t.rewritten(value) != nil {
+		r.misfit("%v", err)
 	}
-	own, err := t.Encode(value)
-	if err != nil {
-		return
-	}
-	seen := *p
-	seen.Value = withFieldsOf(p.Value, own)
-	if len(seen.Value) >= len(p.Value) {
-		return
-	}
-	// A type with its own encoding may read a field that it does not write.
-	if again, err := t.read(seen.Value); err == nil && fingerprint(again) == fingerprint(value) {
+	if len(dropped) > 0 {
+		seen := *p
+		seen.Value = rest
 		r.narrowings = append(r.narrowings, narrowing{e, &seen})
 	}
 }
 
-// withFieldsOf returns stored JSON without the fields that other JSON lacks, at any depth. All else keeps its
-// bytes, because the code that wrote it may read more in a number or a text than this code does.
-func withFieldsOf(stored, other json.RawMessage) json.RawMessage {
-	if bytes.Equal(stored, other) {
-		return stored
+// withoutUnread returns the JSON of a value without the keys that its type has not read.
+func (t *Type) withoutUnread(text []byte, value reflect.Value) (rest []byte, dropped unread.Keys) {
+	if !t.IsJSON || len(text) == 0 || text[0] != '{' && text[0] != '[' {
+		return text, nil
 	}
-	var (
-		fields, otherFields map[string]json.RawMessage
-		items, otherItems   []json.RawMessage
-		rest                any
-		hasLost             bool
-	)
-	switch {
-	case stored[0] == '{' && json.Unmarshal(stored, &fields) == nil && json.Unmarshal(other, &otherFields) == nil:
-		for name, value := range fields {
-			if otherFields[name] == nil {
-				delete(fields, name)
-			} else {
-				fields[name] = withFieldsOf(value, otherFields[name])
-			}
-			hasLost = hasLost || len(fields[name]) < len(value)
-		}
-		rest = fields
-	case stored[0] == '[' && json.Unmarshal(stored, &items) == nil && json.Unmarshal(other, &otherItems) == nil && len(items) == len(otherItems):
-		for i, value := range items {
-			items[i] = withFieldsOf(value, otherItems[i])
-			hasLost = hasLost || len(items[i]) < len(value)
-		}
-		rest = items
+	own, err := t.Encode(value)
+	if err != nil {
+		return text, nil
 	}
-	if !hasLost {
-		return stored
-	}
-	return encode(rest)
+	return unread.Drop(text, own, func(other []byte) bool { return t.gives(other, value) })
 }
 
 // narrow changes the journal. It leaves a full one alone, because a replay must find that as full.

@@ -70,9 +70,10 @@ func identityOf(err error) error {
 // A program draws each statement from a number, so it needs no tree. A path names a statement.
 type program struct {
 	Seed
-	id      string
-	version int
-	futures []handle
+	id       string
+	version  int
+	futures  []handle
+	hasChild bool
 	// statements counts the simple ones. Nested loops would make a few programs take most of the test's time.
 	statements int
 }
@@ -87,7 +88,7 @@ func runProgram(m machine, id string, version int, seed Seed) (string, error) {
 			return "", err
 		}
 	}
-	if seed.Lap < 2 && r.IntN(5) == 0 {
+	if seed.Lap < 2 && r.IntN(5) == 0 && !p.hasChild { // Restart refuses a child that is still open.
 		p.Lap++
 		return "", m.restart(p.Seed)
 	}
@@ -201,6 +202,7 @@ func (p *program) simple(m machine, r *rand.Rand, path string) error {
 }
 
 func (p *program) childAt(path string) (string, Seed) {
+	p.hasChild = true
 	id := fmt.Sprint(p.id, "-", p.version, "-", p.Lap, "-", path)
 	return id, Seed{Number: checksum(p.Number, id), Height: max(p.Height-2, 0)}
 }

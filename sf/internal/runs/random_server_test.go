@@ -40,7 +40,7 @@ type server struct {
 
 func newServer(version int, bank func(context.Context, Order) (string, error)) (s *server, err error) {
 	s = &server{version: version}
-	inputs := []sf.Input{workflow.Web(), workflow.Version(version)}
+	inputs := []sf.Input{workflow.Web(), workflow.Version(version), workflow.DropUntaken()}
 	for earlier := 1; earlier < version; earlier++ {
 		inputs = append(inputs, workflow.Earlier(earlier, func(w *Random, ctx *workflow.Context, seed Seed) (string, error) {
 			return runProgram(engine{w, ctx}, ctx.ID(), earlier, seed)

@@ -63,6 +63,9 @@ type run struct {
 	// restartAt is the stack of the code's latest call of Restart.
 	restartAt *[]uintptr
 
+	changedField func() string // see WatchStruct
+	selected     *Op           // the signal that has won the last Select, or nil
+
 	narrowings []narrowing // that the journal does not have yet
 
 	resume chan struct{}
@@ -82,6 +85,7 @@ type Op struct {
 	// hasOtherValue says that only Version.SameSteps lets the step fit its entry.
 	hasOtherValue bool
 	isAwaited     bool // The code has given it to Get or Select.
+	isRead        bool // It has given it to Get.
 	isReceive     bool
 
 	delay  time.Duration // of a timer

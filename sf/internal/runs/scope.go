@@ -156,6 +156,11 @@ func (s *Scope) Restart(start any) error {
 	if r.isFailing {
 		r.abort(errors.New("a function of Undo cannot restart the run"))
 	}
+	for _, o := range r.stillOpen() {
+		if o.isChild && !o.scope.isShielded && r.cancels == 0 && r.unstored == nil { // Otherwise the run ends instead.
+			r.abort(fmt.Errorf("after Restart, no Cancel would reach the child %s: wait for it with Get, or start it in ctx.WithoutCancel()", o.callee))
+		}
+	}
 	for _, v := range r.Versions {
 		if v.Start.Go == reflect.TypeOf(start) {
 			r.restartAt = r.lastUse.Load()

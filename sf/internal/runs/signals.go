@@ -37,12 +37,15 @@ func (a *address) takeSignal(m statefun.Message) error {
 	case a.box.isFull(signal.Type) && (asker != nil || a.from == nil): // The signal of a plain function would be lost.
 		return a.refuse(fmt.Sprintf("%sthey have over %d MiB. Send it again later", wire.ReasonInboxFull, wire.OverflowBytes>>20), statusTooMany)
 	case a.end != nil && asker != nil:
-		a.send(asker, reply{result: packFailure(wire.ReasonEnded), status: statusConflict, isRefusal: asker.asksFor(wire.PurposeSignal)})
+		a.send(asker, reply{result: packFailure(wire.ReasonEnded), status: statusConflict, isRefusal: asker.asksFor(wire.PurposeSignal) || !a.DropsUntaken})
 		return nil
 	case a.j == nil && asker.asksFor(wire.PurposeSignal):
 		return a.refuse(wire.ReasonNoRun, statusNotFound)
 	}
-	if err := a.keepForRetry(signal); err != nil || a.end != nil {
+	if isKept, err := a.keepForRetry(signal); err != nil || a.end != nil {
+		if !isKept {
+			a.giveUpSignals(runHasEnded, signal)
+		}
 		return err
 	}
 	a.tell(a.asker(), nil)
@@ -51,20 +54,20 @@ func (a *address) takeSignal(m statefun.Message) error {
 
 // keepForRetry adds a signal to the history of a failed run. Its sender knows of no failure, and a
 // retried run would wait for it for ever.
-func (a *address) keepForRetry(signal *packed) error {
+func (a *address) keepForRetry(signal *packed) (isKept bool, err error) {
 	last, err := a.lastEnd()
 	if last == nil || last.State != wire.Failed {
-		return err
+		return false, err
 	}
 	h, err := a.readHistory(false)
 	if h == nil {
-		return err
+		return false, err
 	}
 	if late := append(slices.Clone(h.Unread[h.Ahead:]), signal); len(late) > mostForRetry || len(encode(late)) > wire.InboxBytes {
 		a.warn("a signal for which its failed run has no room: send it again after 'workflows retry'", "type", signal.Type)
-		return nil
+		return false, nil
 	}
-	return a.amendHistory(func(h *journal) { h.Unread = append(h.Unread, signal) })
+	return true, a.amendHistory(func(h *journal) { h.Unread = append(h.Unread, signal) })
 }
 
 // keep puts a signal into the inbox, or into the overflow if there is no room.
@@ -96,7 +99,7 @@ func (a *address) takeWake(m statefun.Message) error {
 	case w.Lost != "":
 		return a.recover(&w)
 	case a.j == nil:
-		return nil
+		return a.expireEarly(&w)
 	case w.Inbox != "":
 		return a.checkOverflow(&w)
 	case w.Step == "":
@@ -125,6 +128,8 @@ func (a *address) comeBack(w *wake) error {
 	h, err := a.readHistory(false)
 	if h != nil && h.Round.knows(w.Inbox) {
 		a.ctx.SendAfter(min(max(overflowDelay, time.Duration(a.at-h.End.At)*time.Millisecond/10), longestOverflowDelay), a.self, w.typed())
+	} else {
+		a.giveUpSignals(runHasEnded, w.Signal)
 	}
 	return err
 }

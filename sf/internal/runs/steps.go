@@ -20,6 +20,7 @@ type Step struct {
 	steps.Step
 	// In and Out are JSON. Out is nil for a function that returns only an error.
 	In, Out             *Type
+	IsMethod            bool // Its function gets a copy of the workflow's struct.
 	Attempts            int
 	Pause, LongestPause time.Duration
 	Do                  func(ctx context.Context, in reflect.Value) (out reflect.Value, err error)
@@ -52,6 +53,12 @@ func (s *Scope) Start(use *StepUse, share string, in reflect.Value) *Op {
 	if len(share) > longestShare || !utf8.ValidString(share) {
 		r.abort(fmt.Errorf("a share must be UTF-8 of up to %d bytes: use the id of the tenant", longestShare))
 	}
+	if o.step.IsMethod && r.changedField != nil {
+		if field := r.changedField(); field != "" {
+			r.abort(fmt.Errorf("the code has changed %s, which the step %s would not see in its own copy of the struct: "+
+				"keep the value in a variable, and pass it to the step", field, o.step.Name))
+		}
+	}
 	arguments := r.encoded("the value for the step "+o.step.Name, o.step.In, in)
 	if len(arguments) > wire.ArgumentsBytes {
 		const text = wire.ReasonStepFailed + "its value has %d bytes, and %d are allowed: store it elsewhere, and pass where it is"
@@ -68,6 +75,9 @@ func (s *Scope) Start(use *StepUse, share string, in reflect.Value) *Op {
 	}
 	return r.begin(o, kindRun+" "+o.step.Name, inputOf(arguments, in))
 }
+
+// WatchStruct tells the run how to find a field that its code has changed.
+func (s *Scope) WatchStruct(changedField func() string) { s.run.changedField = changedField }
 
 type keyOfStep struct{}
 

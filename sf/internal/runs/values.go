@@ -95,6 +95,9 @@ func (t *Type) asSeen(p *packed) (*packed, error) {
 	if own := t.rewritten(value); own != nil {
 		return t.pack(own), nil
 	}
+	if rest, dropped := t.withoutUnread(compact(p.payload()), value); len(dropped) > 0 {
+		return t.pack(rest), nil
+	}
 	return &packed{Type: p.Type, Value: p.Value, Bytes: p.Bytes}, nil
 }
 
@@ -104,13 +107,16 @@ func (t *Type) rewritten(value reflect.Value) []byte {
 		return nil
 	}
 	own, err := t.Encode(value)
-	if err != nil {
-		return nil
-	}
-	if again, err := t.read(own); err != nil || !reflect.DeepEqual(again.Interface(), value.Interface()) && fingerprint(again) != fingerprint(value) {
+	if err != nil || !t.gives(own, value) {
 		return nil
 	}
 	return own
+}
+
+// gives reports whether the code would see no difference between a value and that of a payload.
+func (t *Type) gives(payload []byte, value reflect.Value) bool {
+	again, err := t.read(payload)
+	return err == nil && (reflect.DeepEqual(again.Interface(), value.Interface()) || fingerprint(again) == fingerprint(value))
 }
 
 // shortName is the name of the type in the name of a step.

@@ -29,6 +29,7 @@ def replica_today(key: tuple[Any, ...]) -> Any:
     for name, module in sys.modules.items():
         if name.startswith("statefun_kafka.") and hasattr(module, "HEAD_BYTES"):
             vars(module).update(SMALL_PAGES)
+    runs.sf.App.workflow.__kwdefaults__["drop_untaken"] = True  # as the release does
     return replica(key[0])
 
 

@@ -40,6 +40,7 @@ def play(kit: Worker, story: str) -> dict[str, Any]:
     book = travel.Book(["a", "full" if story == "full flight" else "b"], 200_000)
     if story == "early approval":
         kit.send(travel.trip, "t", travel.Approve("ada"))
+        kit._count = 100  # The start's id comes of this count, which includes the timer that only today's package sets.
     client = kit.post(travel.trip, "t", book)
     status = kit.post(travel.trip, "t", Status()).json()
     if story == "no approval":

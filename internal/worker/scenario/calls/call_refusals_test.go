@@ -64,3 +64,30 @@ func TestAnAsynchronousClientGetsEitherItsRefusalOrADeadLetter(t *testing.T) {
 		has(l, 0, unheard, 0)
 	})
 }
+
+func TestAMessageThatAWorkflowGivesBackBecomesADeadLetterAndIsNotDelivered(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		givesBack := func(_ context.Context, call *lab.Call, r *lab.Reply) error {
+			for _, caller := range call.Callers {
+				to, isWeb := lab.WebCaller(caller)
+				if !isWeb {
+					t.Error("the message is delivered")
+					continue
+				}
+				_, untaken, err := protocol.ParseInvocation(protocol.AppendIngressInvocation(nil, "shop/Paid", []byte("{}"),
+					protocol.KafkaHeader{Key: workflow.UntakenHeader, Value: []byte("its run has ended")}))
+				if err != nil {
+					return err
+				}
+				r.SendRaw(call.Target, untaken)
+				r.Send(to, "taken")
+			}
+			return nil
+		}
+		l := lab.New(t, lab.Setting{Module: lab.WebModule}, givesBack)
+		l.Up()
+		l.Gets(l.Asks("POST", "/test/f/a", `"paid"`), 0, "")
+		l.Gets(l.Asks("POST", "/test/f/a", `"paid"`), 0, "")
+		has(l, 0, 2, 0)
+	})
+}

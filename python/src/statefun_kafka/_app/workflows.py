@@ -62,6 +62,7 @@ class WorkflowOptions(TypedDict, total=False):
     keep: timedelta
     keep_failed: timedelta
     keep_steps: bool
+    drop_untaken: bool
     cron: str | None
     zone: str | None
     missed: Missed | None

@@ -48,7 +48,7 @@ class SentRequest:
 
 @dataclass
 class DeadLetter:
-    """An invalid record. If it could not become a message, its address has no id."""
+    """An invalid record, or a message that no run has taken. If a record could not become a message, its address has no id."""
 
     to: Address
     reason: str

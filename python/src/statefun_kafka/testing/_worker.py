@@ -29,6 +29,7 @@ from .._app.messages import (
     SENT,
     TIMESTAMP,
     TOPIC,
+    UNTAKEN,
     Address,
     Answer,
     Headers,
@@ -486,7 +487,10 @@ class Worker:
                 self._states[target, name] = _State(value, expires)
         message: Sent
         for message in answer.messages:
-            self._route(target, message.target, message.value)
+            if message.target == target and (reason := dict(read_headers(message.value)).get(UNTAKEN)):
+                self._dead_letters.append(DeadLetter(Address(*read_address(target)), reason.decode()))
+            else:
+                self._route(target, message.target, message.value)
         for past in [each for each in takewhile(lambda each: each.due <= self.now, waiting) if _needs_no_advance(each.message)]:
             if not self._holds_timer(past, self._due_timers(past.due)[1]):
                 self._release(past)

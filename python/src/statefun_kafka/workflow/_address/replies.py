@@ -15,6 +15,7 @@ from .._format.failures import without_values
 from .._format.journal import FAILURE, Caller, Packed
 from .._format.values import pack, wire
 from .._messages import Done, Failure
+from . import untaken
 from .call import WEB, Call
 
 PURPOSE = "statefun.workflow/client"  # the header in which the worker passes on a Purpose
@@ -63,6 +64,7 @@ def refuse(call: Call, reason: str, status: int) -> None:
         raise InvalidMessage(reason)
     if call.asker() is None:
         call.warn(f"a message of {call.caller.function}: {reason}")
+        untaken.give_up(call, Value(call.message[0].decode(), call.message[1]), reason)
     tell(call, call.asker(), pack(Failure(reason), call.namespace), status, is_refusal=True)
 
 

@@ -10,7 +10,7 @@ from .._format.journal import CANCEL, Inbox, Journal, Packed, Wake, digest
 from .._format.keys import key_of
 from .._format.names import Tag
 from .._replay.run import Run
-from . import inboxes, life_cycle, probes
+from . import inboxes, life_cycle, probes, untaken
 from .call import Call, past_start
 
 _DELAY = timedelta(seconds=5)
@@ -40,6 +40,8 @@ def come_back(call: Call, wake: Wake, signal: Packed) -> None:
         keep(call, signal, wake.number if wake.inbox == inbox.id else None)
     elif (head := call.states.head_of_history()) and head.end and head.round and wake.inbox in (head.round.id, head.round.former):
         _send_overflow(call, wake, min(max(_DELAY, (call.at - head.end.at) // 10 * MILLISECOND), _LONGEST_DELAY))
+    else:
+        untaken.give_up_signals(call, [signal], untaken.ENDED)
 
 
 def restore(call: Call, history: Journal, received: list[Packed]) -> None:
@@ -71,16 +73,17 @@ def forget_overflow(call: Call) -> None:
         call.warn(f"{count} signals and starts that had found no room, and may be lost")
 
 
-def keep_for_retry(call: Call, signal: Packed) -> None:
-    """Adds a signal to the history of a failed run. Its sender knows of no failure, and a retried run would wait for it for ever."""
+def keep_for_retry(call: Call, signal: Packed) -> bool:
+    """Adds a signal to the history of a failed run, if it can. Its sender knows of no failure, and a retried run would wait for ever."""
     head = call.states.head_of_history()
     if head is None or head.end is None or head.end.state != "failed":
-        return
+        return False
     unread = [*head.unread, signal]
     if len(unread) - head.ahead > _MOST_FOR_RETRY or len(to_json(unread[head.ahead :])) > limits.INBOX_BYTES:
         call.warn("a signal for which its failed run has no room: send it again after 'workflows retry'")
-    else:
-        call.states.amend_history(unread=unread)
+        return False
+    call.states.amend_history(unread=unread)
+    return True
 
 
 def go_on(call: Call) -> None:

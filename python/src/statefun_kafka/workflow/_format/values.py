@@ -136,8 +136,9 @@ def pack_result(value: Any, kinds: Kinds, namespace: str) -> Packed:
 def _recall(keeper: Keeper, packed: Packed) -> Any:
     """The value of a kept form. What a new field gets is added to the form, so that later replays get it too."""
     is_waiting = packed.seen and packed.seen != IN_VALUE  # no run has got it yet
+    is_own = packed.type != RETURNED  # The class of a child's result may have more fields than its caller takes.
     try:
-        value, more = keeper.recall(bytes(packed.seen if is_waiting else packed.value or packed.data))
+        value, more = keeper.recall(bytes(packed.seen if is_waiting else packed.value or packed.data), is_stored=is_own)
     except Unfit as fault:
         cause = f"{fault.within('result')} ({_NEW_RESULT})" if packed.type == JSON else fault.within(packed.type.rpartition("/")[2])
         raise ValueMisfit(cause) from None

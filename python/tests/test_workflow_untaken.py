@@ -1,0 +1,67 @@
+"""A message that no run takes becomes a dead letter."""
+
+from dataclasses import dataclass
+from datetime import timedelta
+
+import pytest
+
+import statefun_kafka as sf
+from statefun_kafka.testing import TestKit
+from statefun_kafka.workflow import Cancel, Failed, Workflow
+
+HOUR = timedelta(hours=1)
+
+
+@dataclass
+class Paid:
+    text: str = ""
+
+
+def shop(**options):
+    app = sf.App("t", backlog_order="arrival")
+
+    @app.workflow(signals=[Paid], **options)
+    async def bill(wf: Workflow, cents: int) -> None:
+        await wf.receive(Paid)
+        await wf.sleep(timedelta(minutes=1))
+        if cents < 0:
+            raise Failed("the bill is wrong")
+
+    @app.function(sends_to=["t/bill"])
+    def front(ctx: sf.Context, cents: int) -> None:
+        ctx.send(bill, ctx.id, cents)
+
+    return app
+
+
+LARGE = Paid("x" * 100_000)
+
+
+@pytest.mark.parametrize("drops", [False, True])
+@pytest.mark.parametrize(
+    ("steps", "reasons"),
+    [
+        ([1, Paid()], []),
+        ([1, 1, Paid()], []),
+        ([Paid(), 23 * HOUR, 1], []),
+        ([Cancel()], []),
+        ([-1, Paid(), Paid(), HOUR, Paid(), 25 * HOUR, Paid()], []),  # A failed run keeps them for its retry.
+        ([Paid(), 25 * HOUR, 1], ["no run has begun"]),
+        ([Paid(), 23 * HOUR, Paid()], ["no run has begun"] * 2),
+        ([1, Paid(), Paid()], ["its run has ended"]),
+        ([1, Paid(), Paid(), Cancel()], ["its run has ended"]),
+        ([1, Paid(), HOUR, Paid()], ["its run has ended"]),
+        ([1, Paid(), LARGE, LARGE, LARGE], ["its run has ended"] * 3),  # Two of them overflow.
+        ([1, 2], ["another message"]),
+    ],
+)
+def test_what_no_run_takes(steps, reasons, drops):
+    kit = TestKit(shop(drop_untaken=drops))
+    for step in [*steps, 48 * HOUR]:
+        if isinstance(step, timedelta):
+            kit.advance(step)
+        else:
+            kit.send("t/front" if isinstance(step, int) else "t/bill", "a", step)
+    letters = kit.dead_letters()
+    assert len(letters) == (0 if drops else len(reasons))
+    assert all(reason in letter.reason and letter.to == ("t/bill", "a") for letter, reason in zip(letters, reasons, strict=False))
