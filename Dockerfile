@@ -17,6 +17,8 @@ COPY --from=build /out/statefun-kafka /usr/local/bin/statefun-kafka
 USER 10001:10001
 WORKDIR /var/lib/statefun-kafka
 ENV STATEFUN_STATE_DIR=/var/lib/statefun-kafka/state
+# Without --admin-tokens, the worker leaves a token there for commands in the container.
+ENV XDG_CACHE_HOME=/var/lib/statefun-kafka/cache
 VOLUME /var/lib/statefun-kafka
 EXPOSE 9090
 # Healthy, not ready: Swarm and podman kill an unhealthy container, and a worker may restore its state for minutes.

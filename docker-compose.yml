@@ -36,7 +36,7 @@ x-worker: &worker
   <<: *program
   environment:
     <<: *addresses
-    # Without tokens a worker answers only programs in its own container, so neither your browser nor the other worker.
+    # Without tokens a worker answers only commands in its own container, so neither your browser nor the other worker.
     STATEFUN_ADMIN_TOKENS: /admin-tokens
     # This is for commands, such as: docker compose exec worker-1 statefun-kafka status
     STATEFUN_TOKEN: demo

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -47,9 +48,11 @@ type Options struct {
 	// AdminAddr is the host:port of health, readiness, metrics and the admin API, with port 0 for a free one; the address is
 	// logged as admin=HOST:PORT. Empty: none.
 	AdminAddr string
-	// AdminTokens is the file with the tokens for the admin API. Without it and AdminClientCA only programs on the same machine
-	// may use the API.
+	// AdminTokens is the file with the tokens for the admin API. Without it and AdminClientCA, the API demands a token that
+	// the worker makes for the commands of its user, unless DevBroker is set.
 	AdminTokens string
+	// WebOpen lets all on this machine, including proxies, use an HTTP ingress that has no tokens. With DevBroker it is always so.
+	WebOpen bool
 	// AdminTLSCert and AdminTLSKey are the PEM files of the admin address's certificate and key. Empty: no TLS.
 	AdminTLSCert, AdminTLSKey string
 	// AdminClientCA is a PEM file with the authorities of client certificates, which may stand in for tokens.
@@ -113,6 +116,14 @@ func (o *Options) drain() *time.Duration {
 		return nil
 	}
 	return new(max(o.Drain, 0))
+}
+
+// userToken returns the token that is demanded where the settings name none, or nil if none is.
+func (o *Options) userToken(open bool) *access.UserToken {
+	if open || o.DevBroker {
+		return nil
+	}
+	return access.FindUserToken(os.LookupEnv)
 }
 
 func (o *Options) logger() *slog.Logger {

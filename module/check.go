@@ -33,6 +33,7 @@ func (r *reader) check() {
 	r.checkTopics()
 	r.checkLogins()
 	r.bindEgresses()
+	r.module.addDefaultLogin(r.opt.FunctionTokenFile, r.whole())
 	r.drainForEgresses()
 	r.settleBacklogOrder()
 	r.keepDeployed()

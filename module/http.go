@@ -53,7 +53,7 @@ type HTTPIngress struct {
 	Listen string
 	// TLSCert and TLSKey are files; empty: no TLS.
 	TLSCert, TLSKey string
-	// Tokens is the file with those that clients may show; empty: only this machine may ask, except for anonymous functions.
+	// Tokens is the file with those that clients may show; empty: only the worker's user may ask, except for anonymous functions.
 	Tokens string
 	// Origins are those whose web pages may ask, each as a browser sends it, such as https://shop.example.com.
 	Origins []string

@@ -299,12 +299,33 @@ func (r *reader) checkLogins() {
 	}
 }
 
+// addDefaultLogin gives Options.FunctionTokenFile to each endpoint that has no credentials yet. The Helm
+// chart needs it, because it does not know the endpoints of a module.
+func (m *Module) addDefaultLogin(tokenFile string, at Position) {
+	l := Login{TokenFile: tokenFile, Header: "Authorization", Position: at}
+	for i := range m.Endpoints {
+		e := &m.Endpoints[i]
+		if e.Transport.Kind != TransportInProcess && !hasUser(e) && m.EndpointLogin(e.Functions) == nil {
+			l.For = append(l.For, e.Functions.String())
+		}
+	}
+	if l.TokenFile != "" && len(l.For) > 0 {
+		m.Logins = append(m.Logins, l)
+	}
+}
+
+// hasUser reports whether the URL of an endpoint says who logs in.
+func hasUser(e *Endpoint) bool {
+	u, err := url.Parse(strings.ReplaceAll(e.URLPathTemplate, functionName, "name"))
+	return err == nil && u.User != nil
+}
+
 func (r *reader) checkEndpointLogin(at Position, e *Endpoint) {
 	if e.Transport.Kind == TransportInProcess {
 		r.report(at, fmt.Sprintf("the log-in is for functions %s, which are called in this program", e.Functions), "remove them from for")
 		return
 	}
-	if u, err := url.Parse(strings.ReplaceAll(e.URLPathTemplate, functionName, "name")); err == nil && u.User != nil && r.loginUsesAuthorization(e) {
+	if hasUser(e) && r.loginUsesAuthorization(e) {
 		r.report(at, fmt.Sprintf("the URL of functions %s says who logs in, and the log-in needs the same header, Authorization", e.Functions),
 			"remove user and password from the URL, or give the log-in another header, as header: X-Token")
 	}

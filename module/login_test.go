@@ -1,6 +1,7 @@
 package module
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -121,6 +122,22 @@ func TestAnAssertionOrAKeyAmongTheParametersIsNotShown(t *testing.T) {
 		ofRegistry := Property{Key: "bearer.auth.parameter." + name, Value: "s3same"}
 		if all := fmt.Sprintf("%s %v", shown, ofRegistry); err != nil || strings.Contains(all, "s3same") {
 			t.Errorf("got %s, %v", all, err)
+		}
+	}
+}
+
+func TestTheTokenOfTheFlagIsForEndpointsWithoutCredentials(t *testing.T) {
+	text := loginOf("for: [own/*], tokenFile: /own") + "---\n" + tail + "\n"
+	for name, url := range map[string]string{"own": "https://f/", "user": "https://u:p@f/", "plain": "http://f/"} {
+		text += docOf(kindEndpointV2, "spec", fmt.Sprintf("functions: %s/*, urlPathTemplate: %q", name, url))
+	}
+	m, err := loadFiles(t, map[string]string{"m.yaml": text}, []string{"m.yaml"}, Options{FunctionTokenFile: "/flag"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]string{"own/*": "/own", "user/*": "", "plain/*": "/flag"} {
+		if got := cmp.Or(m.loginFor(name), &Login{}).TokenFile; got != want {
+			t.Errorf("the token of %s is in %q, want %q", name, got, want)
 		}
 	}
 }

@@ -137,7 +137,7 @@ func (s *source) image(b binary, c *common) (v1.Image, error) {
 func (s *source) settings() v1.Config {
 	return v1.Config{
 		User: fmt.Sprintf("%d:%d", userID, userID), WorkingDir: "/" + stateFolder,
-		Env:     []string{"PATH=/usr/local/bin", "STATEFUN_STATE_DIR=/" + stateFolder + "/state"},
+		Env:     []string{"PATH=/usr/local/bin", "STATEFUN_STATE_DIR=/" + stateFolder + "/state", "XDG_CACHE_HOME=/" + stateFolder + "/cache"},
 		Volumes: map[string]struct{}{"/" + stateFolder: {}}, ExposedPorts: map[string]struct{}{"9090/tcp": {}},
 		Entrypoint: []string{"statefun-kafka"}, Cmd: []string{"--help"},
 		Healthcheck: &v1.HealthConfig{

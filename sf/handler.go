@@ -157,6 +157,11 @@ func accept[M any](f *function, sender string) *handler {
 		if refusesNull && reflect.ValueOf(&value).Elem().IsZero() && string(bytes.TrimSpace(m.Bytes())) == "null" {
 			return Invalid("the value is null, which is no %s: to take null, use a pointer", own)
 		}
+		if reader == &t && f.timerTypes != nil {
+			if err := f.checkTimerKeys(m, reflect.ValueOf(new(value)).Elem()); err != nil {
+				return ctx.fail(fmt.Errorf("read a message %s: %w", t.Name(), err))
+			}
+		}
 		if hasDurations && reader == &ofOutside && ctx.isWatched() {
 			ctx.turn.handler = h
 			ctx.watchDurations(reflect.ValueOf(value))

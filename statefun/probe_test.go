@@ -2,7 +2,9 @@ package statefun_test
 
 import (
 	"context"
+	"net"
 	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"github.com/statefun-kafka/statefun-kafka/statefun"
@@ -32,5 +34,38 @@ func TestOnlyAHealthCheckNeedsNoToken(t *testing.T) {
 	stop()
 	if err := <-ended; err != nil {
 		t.Error(err)
+	}
+}
+
+// A publicListener is in memory, and claims to listen on all interfaces.
+type publicListener struct{ net.Listener }
+
+func (publicListener) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4zero, Port: 8000} }
+
+func TestBeyondLoopbackFunctionsNeedATokenOrMustBeOpen(t *testing.T) {
+	for name, c := range map[string]struct {
+		tokens []string
+		open   bool
+		status int
+	}{
+		"neither": {nil, false, http.StatusServiceUnavailable},
+		"tokens":  {[]string{"s3cret"}, false, http.StatusUnauthorized},
+		"open":    {nil, true, http.StatusMethodNotAllowed},
+	} {
+		h := handler(t, func(*statefun.Context, statefun.Message) error { return nil })
+		h.Tokens, h.Open = c.tokens, c.open
+		l, err := memnet.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		over, stop := context.WithCancel(t.Context())
+		stop()
+		if err := h.Serve(over, publicListener{l}); (err != nil) != (name == "neither") {
+			t.Errorf("%s: Serve returns %v", name, err)
+		}
+		answer, at := httptest.NewRecorder(), context.WithValue(t.Context(), http.LocalAddrContextKey, publicListener{}.Addr())
+		if h.ServeHTTP(answer, httptest.NewRequestWithContext(at, http.MethodPut, "/", nil)); answer.Code != c.status {
+			t.Errorf("%s: in a server of the program, the status is %d, want %d", name, answer.Code, c.status)
+		}
 	}
 }

@@ -75,6 +75,10 @@ functions:
   replicaCount: 2
   # Port on which the server listens
   port: 8000
+  # Secret whose key `token` the workers send and `serve` demands; empty: the chart makes one, anew at each `helm template`
+  tokenSecret: ""
+  # `serve` demands no token
+  open: false
   # Replaces the image's `ENTRYPOINT`
   command: []
   # Replaces the image's `CMD`

@@ -162,6 +162,8 @@ spec:
                   fieldPath: metadata.name
             - name: GOMEMLIMIT
               value: 921MiB
+            - name: XDG_CACHE_HOME
+              value: /var/lib/statefun-kafka/cache
             - name: STATEFUN_LOG_LEVEL
               value: info
             - name: "GREETER_URL"

@@ -1,14 +1,16 @@
-# The cart with two workers on Redpanda. docs/start/ship.md builds the two images, and makes the files module.yaml, tokens, web-tokens and .env.
+# The cart with two workers on Redpanda. docs/start/ship.md builds the two images, and makes the files module.yaml, tokens, web-tokens, function-token and .env.
 name: cart
 
 # The option z lets containers read these files under SELinux.
 x-module: &module ./module.yaml:/module.yaml:ro,z
 x-tokens: &tokens ./tokens:/tokens:ro,z
 x-web-tokens: &web-tokens ./web-tokens:/run/web/tokens:ro,z
+x-function-token: &function-token ./function-token:/run/function-token:ro,z
 
 # Add the values of the module's placeholders here, such as BANK_URL: https://bank.example.com/
 x-environment: &environment
   STATEFUN_MODULE: /module.yaml
+  STATEFUN_FUNCTION_TOKEN_FILE: &function-token-file /run/function-token
 
 # How long a stop waits for calls under way. Keep the grace period at least 5 seconds longer.
 x-drain: &drain 30s
@@ -52,6 +54,8 @@ services:
     pull_policy: never
     environment:
       STATEFUN_DRAIN: *drain
+      STATEFUN_FUNCTION_TOKEN_FILE: *function-token-file
+    volumes: [*function-token]
     restart: unless-stopped
     stop_grace_period: *grace-period
 
@@ -59,13 +63,13 @@ services:
     <<: *worker
     command: ["run", "--worker-id=worker-1"]
     ports: ["127.0.0.1:9101:9090", "127.0.0.1:8101:8080"] # the console, and web clients
-    volumes: [*module, *tokens, *web-tokens, "state-1:/var/lib/statefun-kafka"]
+    volumes: [*module, *tokens, *web-tokens, *function-token, "state-1:/var/lib/statefun-kafka"]
 
   worker-2:
     <<: *worker
     command: ["run", "--worker-id=worker-2"]
     ports: ["127.0.0.1:9102:9090", "127.0.0.1:8102:8080"]
-    volumes: [*module, *tokens, *web-tokens, "state-2:/var/lib/statefun-kafka"]
+    volumes: [*module, *tokens, *web-tokens, *function-token, "state-2:/var/lib/statefun-kafka"]
 
   # This runs one command, such as: docker compose run --rm cli doctor. The profile keeps "up" from starting it.
   cli:
@@ -73,7 +77,7 @@ services:
     pull_policy: never
     profiles: [cli]
     environment: *environment
-    volumes: [*module, *web-tokens]
+    volumes: [*module, *web-tokens, *function-token]
     healthcheck: {disable: true}
 
 volumes:

@@ -15,6 +15,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -138,7 +139,13 @@ func (s *stage) startWorker(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	say("worker is process %d; while the demo runs, http://%s shows it in a browser", s.worker.pid(), admin)
+	console := exec.CommandContext(ctx, s.program, "console", "--admin", admin)
+	console.Env = s.environment
+	link, err := console.Output()
+	if err != nil {
+		return fmt.Errorf("ask for the link to the console: %w", err)
+	}
+	say("worker is process %d; while the demo runs, %s shows it in a browser", s.worker.pid(), strings.TrimSpace(string(link)))
 	return nil
 }
 

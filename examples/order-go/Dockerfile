@@ -6,5 +6,6 @@ RUN CGO_ENABLED=0 go build -trimpath -o shop .
 
 FROM alpine:3.22
 COPY --from=build /src/shop /usr/local/bin/shop
+ENV XDG_CACHE_HOME=/tmp
 USER 10001:10001
 ENTRYPOINT ["shop"]

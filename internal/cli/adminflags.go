@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/client"
 	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 )
@@ -54,7 +55,12 @@ func (f *AdminFlags) NewClient(p *Program) (*client.Client, error) {
 	if err != nil {
 		return nil, AsUsage(err)
 	}
-	return client.New(client.Config{URL: base, Token: token, TLS: encryption, Dial: p.Network.Dial}), nil
+	c := client.Config{URL: base, Token: token, TLS: encryption, Dial: p.Network.Dial}
+	// A worker would look at the token in place of a certificate.
+	if u, _ := url.Parse(base); token == "" && f.certificates.ClientCert == "" && access.IsLoopback(u.Host) {
+		c.Token, c.TokenIsFound = access.FindUserToken(p.LookupEnv).Read(), true
+	}
+	return client.New(c), nil
 }
 
 // BaseURL returns the URL of the API. Without --admin it is on this machine: where a worker with the same environment would listen, or where a "dev"

@@ -24,6 +24,9 @@ func (f *ApplicationFlags) Add(flags *pflag.FlagSet) {
 	f.Output.Add(flags)
 }
 
+// AddFunctionToken is ModuleFlags.AddFunctionToken.
+func (f *ApplicationFlags) AddFunctionToken(flags *pflag.FlagSet) { f.module.AddFunctionToken(flags) }
+
 // Application is an application with the settings for clients of its cluster.
 type Application struct {
 	Module             *module.Module // bare if the flags name only an id and brokers, as for a Go program

@@ -40,7 +40,7 @@ var exitCodes = map[client.Kind]int{
 
 // remedyTexts says which flag carries out each remedy that the client can name.
 var remedyTexts = map[client.Remedy]string{
-	client.GiveToken:       "give it with --token-file FILE",
+	client.GiveToken:       "give it with --token-file FILE, or, if the worker has no --admin-tokens, run this command as its user",
 	client.GiveCertificate: "give it with --client-cert FILE and --client-key FILE",
 	client.UseTLS:          "write https:// in --admin",
 	client.UseNoTLS:        "write http:// in --admin",

@@ -58,7 +58,7 @@ var httpIngressKeys = []row{
 	{"listen", text, required,
 		"`HOST:PORT`. An address that other machines can reach needs `tokens`, unless all functions are `anonymous` and have no `read`"},
 	{"tls_cert tls_key", text, "none", "PEM files with the server's certificate and key"},
-	{"tokens", text, "none: only programs on this machine have access",
+	{"tokens", text, "none: only the worker's user has access",
 		"file with the [tokens of the clients](../write/web-clients.md#tokens)"},
 	{"functions", nested, required, "functions that are open to web clients"},
 	{"functions[].function", typeName, required, "function that clients can send messages to, or read states of"},

@@ -32,6 +32,7 @@ var (
 	AdminTLSKey       = Setting{"--admin-tls-key", "Options.AdminTLSKey"}
 	AdminClientCA     = Setting{"--admin-client-ca", "Options.AdminClientCA"}
 	AdminAdvertise    = Setting{"--admin-advertise", "Options.AdminAdvertise"}
+	WebOpen           = Setting{"--web-open", "Options.WebOpen"}
 	AcceptOffsetReset = Setting{"--accept-offset-reset", "Options.AcceptOffsetReset"}
 	Partitions        = Setting{"partitions in the application document of the module", "Options.Partitions"}
 	CreateTopics      = Setting{"statefun-kafka topics --create --create-ingress", "Options.CreateTopics"}

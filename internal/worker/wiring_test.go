@@ -42,7 +42,7 @@ func expectAllSet(t *testing.T, w *worker.Owners, loop, admin any) {
 		"features.probes.Stuck.Findings.standing",
 		// The test does not configure these.
 		"health.reading.Registries", "opened.config.FileSystem", "opened.config.Reload", "opened.config.Routes", "opened.config.Sinks", "opened.config.Steps",
-		"opened.config.Tracer",
+		"opened.config.Tracer", "opened.config.WebToken",
 	}
 	seen := map[uintptr]bool{}
 	missing := slices.Concat(unset(reflect.ValueOf(loop).Elem(), "", seen), unset(reflect.ValueOf(w.Committer.Config), "committer.", seen),

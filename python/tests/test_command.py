@@ -155,6 +155,8 @@ def test_the_module_has_the_schema_registry_of_the_application(folder):
         (["module", "two.py"], "two has several applications, choose one: two.py:a, two.py:b"),
         (["module", "cart.py:os"], "os of cart is no statefun_kafka.App"),
         (["serve", "cart.py", "--processes", "0"], "--processes is below 1"),
+        (["serve", "cart.py", "--host", "0.0.0.0", "--port", "PORT"], "give --token-file FILE, or --open if only workers can reach it"),
+        (["serve", "cart.py", "--host", "0.0.0.0", "--port", "PORT", "--open"], "cannot listen at 0.0.0.0:PORT"),
         (["serve", "cart.py", "--drain", "30"], "'30' is no duration: write a number and a unit"),
         (["serve", "cart.py", "--host", "127.0.0.1", "--port", "PORT"], "cannot listen at 127.0.0.1:PORT: Address already in use"),
     ],

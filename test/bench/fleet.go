@@ -15,6 +15,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/test/harness/process"
 )
 
 const (
@@ -226,7 +228,7 @@ func (*run) get(ctx context.Context, w *worker, path string) (status int, body s
 	if err != nil || w.admin == "" {
 		return 0, ""
 	}
-	response, err := http.DefaultClient.Do(request)
+	response, err := http.DefaultClient.Do(process.Authorize(request))
 	if err != nil {
 		return 0, ""
 	}

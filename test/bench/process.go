@@ -25,6 +25,7 @@ type measured struct{ *process.Process }
 
 // startMeasured starts cmd with its output in the file log.
 func startMeasured(cmd *exec.Cmd, log string) (*measured, error) {
+	cmd.Env = append(cmd.Environ(), process.WebOpen)
 	p, err := process.Start(filepath.Base(cmd.Path), log, cmd)
 	if err != nil {
 		return nil, err

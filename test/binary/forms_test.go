@@ -146,5 +146,6 @@ func (d *deployment) needsNoFile(t *testing.T) {
 	d.whole.says(t, 0, "--token-file", "serve", "--help")
 	d.whole.says(t, 2, "takes only flags", "serve", "--port", "0", "main.go")
 	d.light.says(t, 2, "call worker.Main", "dev")
+	d.light.says(t, 1, "or --open if only workers", "serve", "--port", "0", "--host", "0.0.0.0")
 	d.light.says(t, 1, "has no token", "serve", "--port", "0", "--token-file", write(t, filepath.Join(t.TempDir(), "tokens"), "\n"))
 }

@@ -77,7 +77,7 @@ func (p program) with(variables ...string) program {
 
 func (p program) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, p.path, args...)
-	cmd.Dir, cmd.Env = p.folder, append(os.Environ(), p.env...)
+	cmd.Dir, cmd.Env = p.folder, append(append(os.Environ(), process.WebOpen), p.env...)
 	return cmd
 }
 

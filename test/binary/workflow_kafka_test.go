@@ -254,7 +254,7 @@ func (s *store) tradeOnBoth(t *testing.T) {
 func TestOnKafkaEachRunEndsOnceOnItsVersionThroughKillsAndADeployment(t *testing.T) {
 	t.Parallel()
 	own := build(t, read(t, "testdata/store/main.go"))
-	separate := program{path: filepath.Join(t.TempDir(), "statefun-kafka"), folder: own.folder}
+	separate := program{path: filepath.Join(t.TempDir(), "statefun-kafka"), folder: own.folder, env: own.env}
 	must(t, process.Build(t.Context(), separate.path))
 	broker, err := realkafka.Start(t.Context(), realkafka.Options{Warm: true})
 	must(t, err)

@@ -1,6 +1,8 @@
 package binary
 
 import (
+	"encoding/json"
+	"errors"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -29,9 +31,12 @@ func TestWorkflowsInGoAndInPythonWorkTogether(t *testing.T) {
 
 	t.Run("Go calls Python", goSide.callsPython)
 	t.Run("Python calls Go", pythonSide.callsGo)
+	var console struct{ Token string }
+	link, err := goSide.command(t.Context(), "console", "--output", "json", "--admin", goSide.admin).Output()
+	must(t, errors.Join(err, json.Unmarshal(link, &console)))
 	for _, status := range []string{"ask", "read"} {
 		t.Run("Python's client has to "+status+" the status", func(t *testing.T) {
-			out, err := inPython.command(wait.Context(t), "traveller.py", "http://"+goSide.web, "http://"+goSide.admin, status).CombinedOutput()
+			out, err := inPython.command(wait.Context(t), "traveller.py", "http://"+goSide.web, "http://"+goSide.admin, status, console.Token).CombinedOutput()
 			const want = `unknown
 running ['receive Seat'] {'code': 'Zürich <1>'} 1
 [('running', ['receive Seat'])]

@@ -75,7 +75,7 @@ func (o *operator) ask(ctx context.Context, method, path, match string, body, in
 	if match != "" {
 		request.Header.Set("If-Match", `"`+match+`"`)
 	}
-	answer, err := o.client.Do(request)
+	answer, err := o.client.Do(process.Authorize(request))
 	if err != nil {
 		var network *net.OpError
 		if errors.As(err, &network) && network.Op == "dial" {

@@ -115,6 +115,7 @@ func parseProgram(arguments []string) (p program, err error) {
 		return p, fmt.Errorf("read the log level: %w", err)
 	}
 	p.options.Brokers, p.options.Modules = strings.Split(p.brokers, ","), []string{p.module}
+	p.options.WebOpen = true
 	p.options.Logger = slog.New(slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
 	return p, nil
 }

@@ -153,3 +153,24 @@ func TestTheCommandOfTheFunctionsCanBeReplaced(t *testing.T) {
 		t.Errorf("the server runs %s", got)
 	}
 }
+
+func TestWorkersAndServersShareAToken(t *testing.T) {
+	const variable, made = "STATEFUN_FUNCTION_TOKEN_FILE", "greeter-statefun-kafka-function-token"
+	for set, want := range map[string]string{"functions.open=false": made, "functions.tokenSecret=own": "own"} {
+		if _, makes := install(t, withFunctions, set)["Secret/"+made]; makes != (want == made) {
+			t.Errorf("with %s, the chart makes a token: %v", set, makes)
+		}
+		for _, kind := range []string{"worker", "functions"} {
+			pod := pods(t, set)[kind]
+			isToken := func(v core.Volume) bool { return v.Secret != nil && v.Secret.SecretName == want }
+			if !mountsAt(pod, filepath.Dir(variables(pod.Spec.Containers[0])[variable].Value)) || !slices.ContainsFunc(pod.Spec.Volumes, isToken) {
+				t.Errorf("with %s, the pod %s lacks the token: %v", set, kind, pod.Spec)
+			}
+		}
+	}
+	open := pods(t, "functions.open=true")
+	server, worker := variables(open["functions"].Spec.Containers[0]), variables(open["worker"].Spec.Containers[0])
+	if server["STATEFUN_OPEN"].Value != "true" || server[variable].Value != "" || worker[variable].Value == "" {
+		t.Errorf("open servers have the variables %v, and their workers %v", server, worker)
+	}
+}

@@ -30,6 +30,7 @@ type object struct {
 // types are those that the chart writes. The others are KEDA's, see kedaSchema.
 var types = map[string]func() any{
 	"v1/ConfigMap":                            func() any { return &core.ConfigMap{} },
+	"v1/Secret":                               func() any { return &core.Secret{} },
 	"v1/Service":                              func() any { return &core.Service{} },
 	"v1/ServiceAccount":                       func() any { return &core.ServiceAccount{} },
 	"apps/v1/StatefulSet":                     func() any { return &apps.StatefulSet{} },

@@ -106,3 +106,12 @@ func TestPeopleLogInAndOut(t *testing.T) {
 	b.visit("/dead-letters")
 	b.until("location.pathname === '/login'")
 }
+
+func TestTheLinkOfTheCommandLogsIn(t *testing.T) {
+	t.Parallel()
+	_, site := shopFor(t, tokens(t))
+	b := open(t, site)
+	b.do(chromedp.Navigate(site+"/login#token=view"), chromedp.WaitVisible(`[data-live]`))
+	b.visit("/address?" + ada)
+	b.shows("1 attempt has failed")
+}

@@ -117,7 +117,7 @@ func (s *site) startWorkers(which ...int) {
 	for _, i := range which {
 		name := fmt.Sprint("worker-", i)
 		cmd := s.moduleCommand("run", "--worker-id", name, "--state-dir", filepath.Join(s.folder, name), "--admin-addr", "127.0.0.1:0")
-		cmd.Env = append(cmd.Environ(), "WEB_PORT="+port(s.webAddresses[i]))
+		cmd.Env = append(cmd.Environ(), process.WebOpen, "WEB_PORT="+port(s.webAddresses[i]))
 		s.workers[i] = &process.Worker{Process: s.start(name, cmd)}
 	}
 	for _, i := range which {

@@ -179,7 +179,7 @@ func (h *handovers) checkKeptAnswers(w *worker) {
 
 // checkCalls wants a worker to list each input once and without gaps, and each call as the worker before it did.
 func (h *handovers) checkCalls(w *worker) {
-	t, api := h.t, client.New(client.Config{URL: "http://" + w.address()})
+	t, api := h.t, client.New(client.Config{URL: "http://" + w.address(), Token: process.UserToken()})
 	var list *client.Calls
 	var inputs int
 	wait.WithProgress(t, "the recorded calls", func() (string, bool) {

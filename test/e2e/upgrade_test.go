@@ -190,7 +190,7 @@ func (w *worker) ask(t *testing.T, method, path string) (status int, body string
 	if err != nil {
 		t.Fatal(err)
 	}
-	answer, err := http.DefaultClient.Do(r)
+	answer, err := http.DefaultClient.Do(process.Authorize(r))
 	if err != nil {
 		t.Fatal(err)
 	}

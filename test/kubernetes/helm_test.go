@@ -84,11 +84,16 @@ func upgradeTheReleasedCart(n *namespace) {
 	account := n.kubectl("get", "serviceaccount/cart", "--output=jsonpath={.metadata.uid}")
 
 	const probe = "{..livenessProbe.tcpSocket.port}{..livenessProbe.httpGet.path}"
-	n.helm("upgrade", "cart", chart, oldValues, module, identity)
+	if refused := n.startHelm("upgrade", "cart", chart, oldValues, module, identity); refused.Err() == nil || refused.Count("functions.open=true") == 0 {
+		n.t.Errorf("the servers would demand a token of workers that have none:\n%s", refused.Tail(10))
+	}
+	n.helm("upgrade", "cart", chart, oldValues, module, identity, "--set=functions.open=true")
+	token := n.kubectl("get", "secret/cart-function-token", "--output=jsonpath={.data.token}")
 	n.expectIdentity("cart")
 	n.expect("deployment/cart-functions", probe, "/")
 	n.helm("upgrade", "cart", chart, values, module, identity, "--set=functions.healthPath=")
 	n.expect("deployment/cart-functions", probe, "functions")
+	n.expect("secret/cart-function-token", "{.data.token}", token)
 	n.helm("rollback", "cart", "1")
 	n.expect("deployment/cart-functions", probe, "/")
 	// A new account of the same name would have invalidated the tokens of running workers.

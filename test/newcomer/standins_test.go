@@ -124,7 +124,7 @@ func buildImage(image, tag string) error {
 	script := []string{"context=$PWD", "mkdir -p $image/usr/local/bin"}
 	for line := range strings.Lines(string(text)) {
 		switch instruction, rest, _ := strings.Cut(strings.TrimSpace(line), " "); {
-		case instruction == "", instruction == "#", instruction == "FROM", instruction == "USER":
+		case instruction == "", instruction == "#", instruction == "FROM", instruction == "ENV", instruction == "USER":
 		case instruction == "WORKDIR":
 			script = append(script, "mkdir -p $image/build"+rest, "cd $image/build"+rest)
 		case instruction == "COPY" && rest == ". .":

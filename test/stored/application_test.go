@@ -3,6 +3,7 @@ package stored
 import (
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -196,8 +197,8 @@ func (a *application) ask(method, path, body string, header http.Header) (status
 	a.t.Helper()
 	r, err := http.NewRequestWithContext(wait.Context(a.t), method, "http://"+a.worker.Admin()+path, strings.NewReader(body))
 	must(a.t, err)
-	r.Header = header
-	response, err := http.DefaultClient.Do(r)
+	maps.Copy(r.Header, header)
+	response, err := http.DefaultClient.Do(process.Authorize(r))
 	must(a.t, err)
 	defer response.Body.Close()
 	text, err := io.ReadAll(response.Body)

@@ -31,6 +31,40 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- if and .Values.functions .Values.functions.enabled }}true{{ end }}
 {{- end }}
 
+{{/* The Secret with the token that workers send to the chart's servers; nothing if it runs none. */}}
+{{- define "statefun-kafka.functionTokenSecret" -}}
+{{- if include "statefun-kafka.hasFunctions" . }}
+{{- dig "tokenSecret" "" .Values.functions | default (printf "%s-function-token" (include "statefun-kafka.fullname" .)) }}
+{{- end }}
+{{- end }}
+
+{{/* Workers and servers find that token by the same variable. */}}
+{{- define "statefun-kafka.functionToken.env" -}}
+{{- if include "statefun-kafka.hasFunctions" . }}
+- name: STATEFUN_FUNCTION_TOKEN_FILE
+  value: /run/function-token/token
+{{- end }}
+{{- end }}
+
+{{- define "statefun-kafka.functionToken.mounts" -}}
+{{- if include "statefun-kafka.hasFunctions" . }}
+- name: function-token
+  mountPath: /run/function-token
+  readOnly: true
+{{- end }}
+{{- end }}
+
+{{- define "statefun-kafka.functionToken.volumes" -}}
+{{- with include "statefun-kafka.functionTokenSecret" . }}
+- name: function-token
+  secret:
+    secretName: {{ . }}
+    items:
+      - key: token
+        path: token
+{{- end }}
+{{- end }}
+
 {{/* Not empty if the image has the module. After an upgrade with --reuse-values, the key may be missing. */}}
 {{- define "statefun-kafka.moduleInImage" -}}
 {{- if dig "moduleInImage" false .Values.AsMap }}true{{ end }}

@@ -111,14 +111,22 @@ spec:
 - name: STATEFUN_DRAIN
   value: {{ $drain }}s
 {{- end }}
+{{- if dig "open" false .Values.functions }}
+- name: STATEFUN_OPEN
+  value: "true"
+{{- else }}
+{{- include "statefun-kafka.functionToken.env" . }}
+{{- end }}
 {{- end }}
 
 {{- define "statefun-kafka.functions.mounts" }}
 - name: tmp
   mountPath: /tmp
+{{- include "statefun-kafka.functionToken.mounts" . }}
 {{- end }}
 
 {{- define "statefun-kafka.functions.volumes" }}
 - name: tmp
   emptyDir: {}
+{{- include "statefun-kafka.functionToken.volumes" . }}
 {{- end }}

@@ -154,6 +154,12 @@ spec:
 - name: GOMEMLIMIT
   value: {{ $limit }}
 {{- end }}
+{{- /* Without tokens, the worker leaves one there for the commands in its pod. */}}
+{{- if not (or .Values.admin.tokensSecret .Values.admin.clientCertificates (hasKey .Values.env "XDG_CACHE_HOME")) }}
+- name: XDG_CACHE_HOME
+  value: /var/lib/statefun-kafka/cache
+{{- end }}
+{{- include "statefun-kafka.functionToken.env" . }}
 {{ include "statefun-kafka.moduleEnv" . | trim }}
 {{- end }}
 
@@ -170,11 +176,13 @@ spec:
   mountPath: /run/admin/tls
   readOnly: true
 {{- end }}
+{{- include "statefun-kafka.functionToken.mounts" . }}
 {{ include "statefun-kafka.moduleMounts" . | trim }}
 {{- end }}
 
 {{- define "statefun-kafka.worker.volumes" }}
 {{ include "statefun-kafka.moduleVolumes" (dict "root" . "suffix" "module") }}
+{{- include "statefun-kafka.functionToken.volumes" . }}
 {{- with .Values.admin.tokensSecret }}
 # Only the hashes: the same Secret may have tokens in plain text, for those who ask.
 - name: admin-tokens

@@ -2,6 +2,7 @@
 //
 //	access.go    callers, their roles, and how a request shows who sends it
 //	tokens.go    the file with the tokens
+//	own.go       the token that a worker makes if it has no such file
 //	tls.go       certificates of the server, of its clients, and of workers that ask each other
 //	files.go     files that are read again when they change
 package access
@@ -72,6 +73,10 @@ type Config struct {
 	TLSKey   string // its private key
 	ClientCA string // authorities of client certificates
 
+	// UserToken is demanded if Tokens and ClientCA are empty. If it is nil too, as in development,
+	// programs on this machine need no credentials.
+	UserToken *UserToken
+
 	// Web is for the clients of an HTTP ingress. Their role may be any word, and they may send a token by Basic authentication.
 	Web bool
 
@@ -86,7 +91,8 @@ type Guard struct {
 	tokens   *File[tokens]
 	identity *File[identity]
 	clients  *File[authorities]
-	remedy   string // see Config
+	user     *UserToken // nil unless it is demanded
+	remedy   string     // see Config
 	web      bool
 }
 
@@ -104,11 +110,19 @@ func New(c Config, logger *slog.Logger) (*Guard, error) {
 	g.tokens, faults[0] = open(logger, c.Of, g.parseTokens, c.Tokens)
 	g.identity, faults[1] = open(logger, c.Of, parseIdentity, c.TLSCert, c.TLSKey)
 	g.clients, faults[2] = open(logger, c.Of, parseAuthorities, c.ClientCA)
+	if c.Tokens == "" && c.ClientCA == "" && c.UserToken != nil {
+		g.user = c.UserToken
+		if _, err := g.user.readOrMake(); err != nil { // The worker goes on, because its records need no token.
+			logger.Error("nobody can use "+c.Of+", because the worker cannot make a token", "error", err, "remedy", g.remedy)
+		} else {
+			logger.Info(c.Of+" demands the token of the worker's user", "file", g.user.file, "remedy", g.remedy)
+		}
+	}
 	return g, errors.Join(faults[:]...)
 }
 
-// Open reports whether callers need no credentials, which then holds for programs on the same machine only.
-func (g *Guard) Open() bool { return g.tokens == nil && g.clients == nil }
+// OnlyLocal reports whether no other machine can be let in, because the settings name no credentials.
+func (g *Guard) OnlyLocal() bool { return g.tokens == nil && g.clients == nil }
 
 // Errors that Caller wraps.
 var (
@@ -123,7 +137,10 @@ const ClientCertificate = "client certificate"
 
 // Caller identifies who has sent a request.
 func (g *Guard) Caller(r *http.Request) (Caller, error) {
-	if g.Open() {
+	if g.user != nil {
+		return g.byUserToken(r)
+	}
+	if g.OnlyLocal() {
 		return local(r, g.remedy)
 	}
 	if r.Header.Get("Authorization") != "" && g.tokens != nil {
@@ -141,12 +158,37 @@ func (g *Guard) Caller(r *http.Request) (Caller, error) {
 // proxied are the headers by which a proxy says that it forwards a request of somebody else.
 var proxied = []string{"Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Real-Ip"}
 
-// local accepts programs on this machine. The Host header tells a page of another site whose name was made to lead to
-// this machine (DNS rebinding): the browser sends that name.
+// localCaller is whoever is let in without a line in a token file. The keys of web requests are stored
+// under this name.
+var localCaller = Caller{Name: "local", Role: Admin}
+
+// checkPeer refuses connections from other machines.
+func checkPeer(r *http.Request, remedy string) error {
+	if peer, err := netip.ParseAddrPort(r.RemoteAddr); err != nil || !peer.Addr().Unmap().IsLoopback() {
+		return fmt.Errorf("%w: only programs on the worker's machine may use this; %s", ErrForbidden, remedy)
+	}
+	return nil
+}
+
+// byUserToken accepts the token only on this machine: a worker that forwards a request to another
+// machine has shown it to the network.
+func (g *Guard) byUserToken(r *http.Request) (Caller, error) {
+	if err := checkPeer(r, g.remedy); err != nil {
+		return Caller{}, err
+	}
+	token, _ := g.tokenOf(r) // The error of check says more.
+	if err := g.user.check(token, g.remedy); err != nil {
+		return Caller{}, err
+	}
+	return localCaller, nil
+}
+
+// local accepts what seems to be a program on this machine, so it must guard no data by default: a
+// proxy need not send any of these headers. The Host header tells a page of another site whose name
+// was made to lead to this machine (DNS rebinding): the browser sends that name.
 func local(r *http.Request, remedy string) (Caller, error) {
-	peer, err := netip.ParseAddrPort(r.RemoteAddr)
-	if err != nil || !peer.Addr().Unmap().IsLoopback() {
-		return Caller{}, fmt.Errorf("%w: only programs on the worker's machine may use this; %s", ErrForbidden, remedy)
+	if err := checkPeer(r, remedy); err != nil {
+		return Caller{}, err
 	}
 	for _, name := range proxied {
 		if r.Header.Get(name) != "" {
@@ -156,7 +198,7 @@ func local(r *http.Request, remedy string) (Caller, error) {
 	if !IsLoopback(r.Host) {
 		return Caller{}, fmt.Errorf("%w: the Host header is %q, want localhost or 127.0.0.1; %s", ErrForbidden, r.Host, remedy)
 	}
-	return Caller{Name: "local", Role: Admin}, nil
+	return localCaller, nil
 }
 
 // IsLocal reports whether a program on this machine has sent a request for itself.

@@ -92,7 +92,7 @@ func TestBrokenTokenFiles(t *testing.T) {
 
 func TestWithoutCredentialsOnlyThisMachineMayAsk(t *testing.T) {
 	g, err := access.New(access.Config{}, slog.New(slog.DiscardHandler))
-	if err != nil || !g.Open() {
+	if err != nil || !g.OnlyLocal() {
 		t.Fatal(err)
 	}
 	for _, tt := range []struct {

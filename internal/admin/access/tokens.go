@@ -52,16 +52,25 @@ func (t tokens) add(fields []string, anyRole bool) error {
 	return nil
 }
 
-// byToken finds whose token the header Authorization has.
-func (g *Guard) byToken(r *http.Request) (Caller, error) {
+// tokenOf returns the token in the header Authorization.
+func (g *Guard) tokenOf(r *http.Request) (string, error) {
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	user, password, basic := r.BasicAuth()
 	if basic && g.takesBasic(r) {
 		token = cmp.Or(password, user)
 	} else if !strings.EqualFold(scheme, "Bearer") {
-		return Caller{}, fmt.Errorf("%w: the header Authorization must be: Bearer TOKEN", ErrUnknown)
+		return "", fmt.Errorf("%w: the header Authorization must be: Bearer TOKEN", ErrUnknown)
 	}
-	c, ok := g.tokens.Get()[sha256.Sum256([]byte(strings.TrimSpace(token)))]
+	return strings.TrimSpace(token), nil
+}
+
+// byToken finds whose token the header Authorization has.
+func (g *Guard) byToken(r *http.Request) (Caller, error) {
+	token, err := g.tokenOf(r)
+	if err != nil {
+		return Caller{}, err
+	}
+	c, ok := g.tokens.Get()[sha256.Sum256([]byte(token))]
 	if !ok {
 		return Caller{}, fmt.Errorf("%w: the token is not in the worker's token file", ErrUnknown)
 	}

@@ -24,7 +24,7 @@ func TestTheErrorsOfTheAPIArriveAsFields(t *testing.T) {
 			}
 			body, _ := io.ReadAll(answer.Body)
 			answer.Body.Close()
-			if e, _ := errors.AsType[*Error](refused(answer, body)); e.Facts != want {
+			if e, _ := errors.AsType[*Error]((&Client{}).refused(answer, body)); e.Facts != want {
 				t.Errorf("%s: %q is read as %+v", path, e.Detail, e.Facts)
 			}
 		}

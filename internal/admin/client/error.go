@@ -76,7 +76,7 @@ func (e *Error) Error() string { return e.Detail }
 func (e *Error) Unwrap() error { return e.err }
 
 // refused is the error that the API has answered with.
-func refused(resp *http.Response, body []byte) error {
+func (c *Client) refused(resp *http.Response, body []byte) error {
 	e := &Error{Kind: kinds[resp.StatusCode], Status: resp.StatusCode}
 	var problem struct{ Title, Detail string } // of RFC 9457
 	_ = json.Unmarshal(body, &problem)         // without a text the status has to do
@@ -91,7 +91,7 @@ func refused(resp *http.Response, body []byte) error {
 	case resp.StatusCode != http.StatusUnauthorized:
 	case e.Facts.AboutCertificate:
 		e.Detail, e.Remedy = "the worker wants a client certificate", GiveCertificate
-	case resp.Request.Header.Get("Authorization") == "":
+	case c.token == "" || c.tokenIsFound:
 		e.Detail, e.Remedy = "the worker wants a token", GiveToken
 	}
 	return e

@@ -125,7 +125,7 @@ func (w *watch) stream(ctx context.Context) (io.ReadCloser, error) {
 	case kind == "application/problem+json":
 		defer resp.Body.Close()
 		why, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
-		return nil, errors.Join(err, refused(resp, why))
+		return nil, errors.Join(err, w.refused(resp, why))
 	}
 	resp.Body.Close()
 	return nil, w.foreign(resp)

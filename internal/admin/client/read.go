@@ -24,6 +24,14 @@ func (c *Client) Application(ctx context.Context) (*control.Application, error) 
 	return read[control.Application](ctx, c, request{path: "/application"})
 }
 
+// AcceptedToken returns the client's token once the worker has let it in. It is empty if none is sent.
+func (c *Client) AcceptedToken(ctx context.Context) (string, error) {
+	if _, err := read[struct{}](ctx, c, request{path: "/caller"}); err != nil {
+		return "", err
+	}
+	return c.token, nil
+}
+
 // Status is what is wrong with the application, and how much waits.
 func (c *Client) Status(ctx context.Context) (*adminapi.Status, error) {
 	return read[adminapi.Status](ctx, c, request{path: "/status", timeout: statusTimeout})

@@ -50,6 +50,7 @@ checked.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runDoctor(cmd.Context(), p, flags) },
 	}
 	flags.application.Add(cmd.Flags())
+	flags.application.AddFunctionToken(cmd.Flags())
 	cmd.Flags().StringSliceVarP(&flags.egress, "topic", "t", nil, "egress topic to check too; can be repeated")
 	cmd.Flags().Int32Var(&flags.partitions, "partitions", 0, "partitions of the application; default: from the module, else as many as its topics have")
 	cmd.Flags().DurationVar(&flags.maxStop, "max-stop", 72*time.Hour,

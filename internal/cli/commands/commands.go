@@ -38,7 +38,7 @@ Flags override environment variables, and both override the module.`,
 		transfer.NewRescale(p), transfer.NewBackup(p), transfer.NewRestore(p), transfer.NewRecover(p),
 		cli.NewVersion(p), cli.NewMan(), cli.NewReference())
 	addGroup(root, "inspect", "Inspect a running application:",
-		admin.NewStatus(p), admin.NewFunctions(p), admin.NewAddresses(p), admin.NewAddress(p), admin.NewCalls(p), admin.NewDeadLetters(p),
+		admin.NewStatus(p), admin.NewConsole(p), admin.NewFunctions(p), admin.NewAddresses(p), admin.NewAddress(p), admin.NewCalls(p), admin.NewDeadLetters(p),
 		transfer.NewWorkflows(p, admin.NewWorkflowsList(p), admin.NewWorkflowsShow(p), admin.NewWorkflowsCancel(p), admin.NewWorkflowsRetry(p),
 			admin.NewWorkflowsRestart(p)),
 		admin.NewBacklog(p), admin.NewWorkers(p), admin.NewPartitions(p), admin.NewEvents(p), admin.NewAudit(p))

@@ -25,8 +25,7 @@ func (a *adminServerFlags) add(flags *pflag.FlagSet) {
 	cli.AddHostPort(flags, &a.addr, "admin-addr", cli.DefaultAdminAddr,
 		"address for the console, health checks, readiness, metrics and the admin API; port 0 picks a free port")
 	cli.AddHostPort(flags, &a.advertise, "admin-advertise", "", "address by which other workers reach the admin address; default: as it is listened on")
-	flags.StringVar(&a.access.Tokens, "admin-tokens", "",
-		"file with the tokens for the admin API; without tokens or client certificates only programs on this machine may use it")
+	flags.StringVar(&a.access.Tokens, "admin-tokens", "", "file with the tokens for the admin API; default for run: a token for this user on this machine")
 	flags.StringVar(&a.access.TLSCert, "admin-tls-cert", "", "PEM file with the certificate of the admin address, which turns on TLS")
 	flags.StringVar(&a.access.TLSKey, "admin-tls-key", "", "PEM file with its private key")
 	flags.StringVar(&a.access.ClientCA, "admin-client-ca", "", "PEM file with the authorities of client certificates for the admin API")

@@ -33,19 +33,16 @@ func NewDev(p *cli.Program) *cobra.Command {
 		Short: "Run a worker and a development broker in one process",
 		Long: `Run a worker and an embedded Kafka broker in one process, to try out functions.
 
-The broker replaces every Kafka address in the module. It creates the ingress topics of the module, and an egress topic
-when a function first writes to it. Other programs can use it too: the log shows its address as broker=HOST:PORT.
+The broker replaces every Kafka address in the module, and creates its topics as needed.
+Other programs can use it too: the log shows its address as broker=HOST:PORT.
 
-If the module has schema registries, an embedded one replaces them. It has the schemas of --schema, and those that other programs
-register at the printed address.
+An embedded registry replaces the module's schema registries. It has the schemas of --schema, and those
+registered at the printed address.
 
-HTTP requests of functions are made as by "run", so they reach the services that the module names. Web clients can send requests
-to the addresses of its HTTP ingresses.
+HTTP requests of functions reach the module's real services. Web clients need no token, nor does the console at the printed address.
 
-Open the printed address in a browser for a console with live traffic, failures and state.
-
-The broker keeps its records in memory. They are lost when it stops, and the next start empties the state folder as well.
-Changes of the module files are applied while it runs. If functions do not answer, run statefun-kafka doctor: under "endpoints" it says whether they can be reached.`,
+The broker keeps its records only in memory, so each start empties the state folder.
+Changes of the module files are applied while it runs.`,
 		Example: `  statefun-kafka dev --module module.yaml
   statefun-kafka dev --module module.yaml --topic greetings:4
   statefun-kafka dev --module module.yaml --schema orders-value=order.avsc

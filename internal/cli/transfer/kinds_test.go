@@ -143,7 +143,7 @@ func (s *stocked) goOn() {
 		}
 	}
 	s.shows("backlog --output json", `"total": 0`)
-	clitest.Run(s.t, clitest.ExitOK, []string{"status", "--check", "--admin", s.admin})
+	clitest.Run(s.t, clitest.ExitOK, []string{"status", "--check", "--admin", s.admin}, s.user())
 	if n := s.bankCalls.Load(); n != 1 {
 		s.t.Errorf("the service got %d requests, want 1", n)
 	}

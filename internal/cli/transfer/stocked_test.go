@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/statefun-kafka/statefun-kafka/changelog"
+	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/broker"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
@@ -30,6 +31,7 @@ type stocked struct {
 	brokers, far    string // far is the other cluster; localhost:1 while it is away
 	functions, bank string // URLs
 	web, admin      string
+	home            string // of the user who runs the worker and the commands
 	partitions      int
 	bankPaused      bool
 	bankCalls       atomic.Int32
@@ -122,7 +124,7 @@ var stockedCount = statefun.ValueSpec{Name: "n", ValueType: statefun.Int32Type, 
 
 func newStocked(t *testing.T) *stocked {
 	t.Helper()
-	s := &stocked{t: t, far: "localhost:1", partitions: 4, bankPaused: true, hears: clitest.NewOutput()}
+	s := &stocked{t: t, home: t.TempDir(), far: "localhost:1", partitions: 4, bankPaused: true, hears: clitest.NewOutput()}
 	s.brokers = clitest.StartBroker(t, broker.Topic{Name: "in", Partitions: 2})
 	builder := statefun.StatefulFunctionsBuilder()
 	if err := builder.WithSpec(statefun.StatefulFunctionSpec{FunctionType: statefun.TypeNameFrom("t/ticked"), Function: statefun.StatefulFunctionPointer(s.ticked)}); err != nil {
@@ -156,7 +158,8 @@ func (s *stocked) module() string {
 // start runs a worker until stop.
 func (s *stocked) start() (stop func()) {
 	s.t.Helper()
-	c := clitest.Start(s.t, []string{"run", "--module", s.module(), "--admin-addr", "127.0.0.1:0", "--state-dir", filepath.Join(s.t.TempDir(), "state"), "--log-format", "text"})
+	c := clitest.Start(s.t, []string{"run", "--module", s.module(), "--admin-addr", "127.0.0.1:0", "--state-dir", filepath.Join(s.t.TempDir(), "state"),
+		"--log-format", "text", "--web-open"}, s.user())
 	addr := c.Err.Await(s.t, clitest.AdminPattern)
 	clitest.AwaitReady(s.t, c, addr)
 	s.admin = "http://" + addr
@@ -167,6 +170,8 @@ func (s *stocked) start() (stop func()) {
 		}
 	}
 }
+
+func (s *stocked) user() clitest.Setting { return clitest.WithEnv("HOME", s.home) }
 
 // offline runs a command that needs no worker.
 func (s *stocked) offline(args ...string) string {
@@ -179,17 +184,18 @@ func (s *stocked) offline(args ...string) string {
 func (s *stocked) view(command string) string {
 	s.t.Helper()
 	if strings.HasPrefix(command, "/") {
-		_, page := clitest.Get(s.t, s.admin+command)
+		token := access.FindUserToken(clitest.NewProgram(s.user()).LookupEnv).Read()
+		_, page := clitest.Get(s.t, s.admin+command, "Bearer "+token)
 		return page
 	}
-	c := clitest.Start(s.t, append(strings.Fields(command), "--admin", s.admin))
+	c := clitest.Start(s.t, append(strings.Fields(command), "--admin", s.admin), s.user())
 	c.Wait(s.t)
 	return c.Out.String() + c.Err.String()
 }
 
 func (s *stocked) change(command string) {
 	s.t.Helper()
-	clitest.Run(s.t, clitest.ExitOK, append(strings.Fields(command), "--yes", "--admin", s.admin))
+	clitest.Run(s.t, clitest.ExitOK, append(strings.Fields(command), "--yes", "--admin", s.admin), s.user())
 }
 
 func (s *stocked) shows(command, text string) {

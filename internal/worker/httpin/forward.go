@@ -200,7 +200,7 @@ func (e *exchange) ask(hop http.RoundTripper, out *http.Request, owner string) (
 
 // warnOfPlain says once that workers forward tokens in plain text: the admin address has TLS of its own.
 func (s *server) warnOfPlain(to *url.URL) {
-	if s.guard.Open() || to.Scheme != "http" || access.IsLoopback(to.Host) {
+	if s.guard.OnlyLocal() || to.Scheme != "http" || access.IsLoopback(to.Host) {
 		return
 	}
 	s.service.plain.Do(func() {

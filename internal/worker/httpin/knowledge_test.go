@@ -261,7 +261,7 @@ func (w *fake) serve(listenAndType ...string) {
 	}
 	w.servers, w.metrics = nil, newMetrics(prometheus.NewRegistry())
 	for i := range all {
-		one, err := newServer(w.Service, &all[i])
+		one, err := newServer(w.Service, &all[i], nil)
 		if err != nil {
 			w.app.t.Fatal(err)
 		}

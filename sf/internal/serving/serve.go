@@ -17,7 +17,8 @@ import (
 // A Server serves the functions of an application over HTTP.
 type Server struct {
 	Addr      string
-	TokenFile string        // Without it, every caller is let in.
+	TokenFile string // Without it, Addr must be on loopback, or Open must be set.
+	Open      bool
 	Drain     time.Duration // 0 is the default
 	Log       *slog.Logger
 	// Listening is told the address once calls are accepted. It may be nil.
@@ -31,13 +32,17 @@ func (s Server) Run(ctx context.Context, app *plan.App) (err error) {
 	if err != nil {
 		return err
 	}
-	h.Logger, h.Grace = s.Log, s.Drain
+	h.Logger, h.Grace, h.Open = s.Log, s.Drain, s.Open
 	if s.TokenFile != "" {
 		tokens, err := openTokenFile(s.TokenFile, s.Log)
 		if err != nil {
 			return fmt.Errorf("--token-file: %w", err)
 		}
 		statefun.DemandToken(h, tokens.has)
+	}
+	if at, err := net.ResolveTCPAddr("tcp", s.Addr); err == nil && !at.IP.IsLoopback() && s.TokenFile == "" && !s.Open {
+		return fmt.Errorf("anybody who reaches %s could run the functions and their steps: "+
+			"give --token-file FILE, or --open if only workers can reach it", s.Addr)
 	}
 	closeAll, err := app.Open(ctx)
 	if err != nil {
@@ -59,7 +64,8 @@ func (s Server) Run(ctx context.Context, app *plan.App) (err error) {
 func defineServe(flags *flag.FlagSet) func(context.Context, *plan.App) error {
 	host := flags.String("host", "127.0.0.1", "address to listen at, 0.0.0.0 for all")
 	port := flags.Uint("port", 8000, "port to listen at")
-	tokenFile := flags.String("token-file", "", "file with tokens, one on each line, of which every call must have one; it may change")
+	tokenFile := flags.String("token-file", "", "file with tokens, one on each line, of which every call must have one, or $STATEFUN_FUNCTION_TOKEN_FILE")
+	open := flags.Bool("open", false, "let other machines call without a token, or $STATEFUN_OPEN")
 	drain := drainFlag{duration: duration(statefun.DefaultGrace)}
 	flags.Var(&drain, "drain", "how long running calls may take after SIGTERM (steps: up to 2m by default), or $STATEFUN_DRAIN")
 	logs := Logs{Format: "text"}
@@ -67,7 +73,7 @@ func defineServe(flags *flag.FlagSet) func(context.Context, *plan.App) error {
 	flags.Var(&logs.Format, "log-format", "text, json, or auto: text on a terminal and JSON otherwise, or $STATEFUN_LOG_FORMAT")
 	return func(ctx context.Context, app *plan.App) error {
 		return Server{
-			Addr: net.JoinHostPort(*host, fmt.Sprint(*port)), TokenFile: *tokenFile, Log: logs.Logger(), Drain: drain.given,
+			Addr: net.JoinHostPort(*host, fmt.Sprint(*port)), TokenFile: *tokenFile, Open: *open, Log: logs.Logger(), Drain: drain.given,
 		}.Run(ctx, app)
 	}
 }

@@ -22,7 +22,7 @@ async def flight(wf: Workflow, wish: Wish) -> Ticket:
     raise NotImplementedError
 
 
-with Client(app, sys.argv[1], admin_url=sys.argv[2], timeout=60) as client:
+with Client(app, sys.argv[1], admin_url=sys.argv[2], admin_token=sys.argv[4], timeout=60) as client:
     prefix = sys.argv[3]
     run = client.workflow(flight, prefix + "/1")
     print(run.status().state)

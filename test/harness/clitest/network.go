@@ -77,9 +77,14 @@ func RequestKey(request []byte) kmsg.Key {
 }
 
 // Get returns the status and the body of a page on the network in memory.
-func Get(t *testing.T, url string) (int, string) {
+func Get(t *testing.T, url string, authorization ...string) (int, string) {
 	t.Helper()
-	resp, err := memnet.HTTPClient().Get(url)
+	request, err := http.NewRequestWithContext(context.Background(), http.MethodGet, url, http.NoBody)
+	if err != nil {
+		t.Fatal(err)
+	}
+	request.Header["Authorization"] = authorization
+	resp, err := memnet.HTTPClient().Do(request)
 	if err != nil {
 		t.Fatal(err)
 	}

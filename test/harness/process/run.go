@@ -56,6 +56,7 @@ func Run(t testing.TB, folder, name string, cmd *exec.Cmd) *Process {
 // RunWorker does the same with a worker.
 func RunWorker(t testing.TB, folder, name string, cmd *exec.Cmd) *Worker {
 	t.Helper()
+	cmd.Env = append(cmd.Environ(), WebOpen)
 	return &Worker{Process: Run(t, folder, name, cmd)}
 }
 

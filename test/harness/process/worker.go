@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"os/exec"
 	"regexp"
 	"strconv"
@@ -14,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/wait"
 )
 
@@ -23,8 +25,23 @@ type Worker struct {
 	admin atomic.Pointer[string]
 }
 
+// WebOpen is the variable by which a worker lets the web clients of a test in without a token.
+const WebOpen = "STATEFUN_WEB_OPEN=true"
+
+// UserToken returns the token that the workers of a test demand at the admin API, unless they have tokens of their own.
+func UserToken() string { return access.FindUserToken(os.LookupEnv).Read() }
+
+// Authorize adds UserToken to a request for the admin API or the console's first page.
+func Authorize(r *http.Request) *http.Request {
+	if strings.HasPrefix(r.URL.Path, "/api/") || r.URL.Path == "/" {
+		r.Header.Set("Authorization", "Bearer "+UserToken())
+	}
+	return r
+}
+
 // StartWorker starts a worker as Start does any program; it waits for nothing.
 func StartWorker(name, log string, cmd *exec.Cmd) (*Worker, error) {
+	cmd.Env = append(cmd.Environ(), WebOpen)
 	p, err := Start(name, log, cmd)
 	if err != nil {
 		return nil, err
@@ -53,7 +70,12 @@ func (w *Worker) Get(path string) (status int, body string) {
 	if admin == "" {
 		return 0, "the log names no admin address"
 	}
-	answer, err := probes.Get("http://" + admin + path)
+	request, err := http.NewRequestWithContext(context.Background(), http.MethodGet, "http://"+admin+path, http.NoBody)
+	if err != nil {
+		return 0, err.Error()
+	}
+	request.Header.Set("Authorization", "Bearer "+UserToken())
+	answer, err := probes.Do(request)
 	if err != nil {
 		return 0, err.Error()
 	}

@@ -39,5 +39,14 @@ function next() {
 // The second click of a double click would send a confirmation again, before the first one can be seen.
 document.addEventListener('click', event => { if (event.detail > 1 && event.target.name === 'sure') event.preventDefault() })
 
+// The command console prints a link with a token.
+const linked = new URLSearchParams(location.hash.slice(1)).get('token')
+const login = document.querySelector('form.login')
+if (linked && login) {
+  history.replaceState(null, '', location.pathname + location.search)
+  login.elements.token.value = linked
+  login.submit()
+}
+
 localize(document)
 if (document.querySelector('[data-live]')) setTimeout(next, pause)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import ipaddress
 import os
 import re
 import time
@@ -17,6 +18,29 @@ TokenFile = str | os.PathLike[str]
 
 _LARGEST_FILE = 1 << 20
 _FRESH = 1.0  # seconds for which a token that was in the file is accepted without another look
+
+
+def default_file() -> str | None:
+    """The file of tokens that the environment names, as the Helm chart does."""
+    return os.environ.get("STATEFUN_FUNCTION_TOKEN_FILE") or None
+
+
+def is_open() -> bool:
+    """Whether the environment lets other machines call without a token."""
+    return os.environ.get("STATEFUN_OPEN", "").lower() in ("true", "1")
+
+
+def is_loopback(host: str) -> bool:
+    """Whether only this machine reaches a server that listens at the host."""
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return host.lower() == "localhost"
+
+
+def exposed(host: str, remedy: str) -> str:
+    """Why a server without tokens does not listen beyond loopback."""
+    return f"anybody who reaches {host or 'this machine'} could run the functions and steps: give {remedy} if only workers can reach it"
 
 
 class Tokens:
