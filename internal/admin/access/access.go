@@ -105,7 +105,7 @@ func New(c Config, logger *slog.Logger) (*Guard, error) {
 		return nil, wording.Errorf("%s needs TLS: set %s and %s too", wording.AdminClientCA, wording.AdminTLSCert, wording.AdminTLSKey)
 	}
 	c.Of = cmp.Or(c.Of, adminAddress)
-	g := &Guard{web: c.Web, remedy: cmp.Or(c.Remedy, fmt.Sprintf("others need tokens or client certificates: set %s or %s", wording.AdminTokens, wording.AdminClientCA))}
+	g := &Guard{web: c.Web, remedy: cmp.Or(c.Remedy, fmt.Sprintf("others need tokens or certificates: set %s or %s", wording.AdminTokens, wording.AdminClientCA))}
 	var faults [3]error
 	g.tokens, faults[0] = open(logger, c.Of, g.parseTokens, c.Tokens)
 	g.identity, faults[1] = open(logger, c.Of, parseIdentity, c.TLSCert, c.TLSKey)
