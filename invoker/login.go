@@ -26,7 +26,7 @@ func (c *Caller) attempt(ctx context.Context, t *target, request []byte, now, de
 	if l == nil {
 		reply, failure := c.follow(ctx, t, nil, request, now, deadline)
 		if failure != nil && failure.Status == http.StatusUnauthorized {
-			failure.Err = fmt.Errorf("%w: %w", failure.Err, errNeedsLogin)
+			failure.Kind, failure.Err = KindLogin, fmt.Errorf("%w: %w", failure.Err, errNeedsLogin)
 		}
 		return reply, failure
 	}

@@ -85,10 +85,10 @@ func TestASecond401OpensTheCircuit(t *testing.T) {
 	})(t)
 }
 
-func TestA401WithoutALoginSaysWhatToAdd(t *testing.T) {
+func TestA401WithoutALoginOpensTheCircuitAndSaysWhatToAdd(t *testing.T) {
 	onVirtualClock(func(t *testing.T) {
 		c := callerWith(t, endpointAt(inMemoryAt(t, newIssuer(t).guard(echo)), okhttp()), Shared{Dial: memnet.Dial})
-		if e := fails(t, c, KindStatus); !strings.Contains(e.Error(), "statefun-kafka.v1/login") {
+		if e := fails(t, c, KindLogin); !e.Down || !c.Circuit().Open() || !strings.Contains(e.Error(), "statefun-kafka.v1/login") {
 			t.Error(e)
 		}
 	})(t)
