@@ -20,6 +20,7 @@ func (r *reader) egress(o *object) {
 	e.Format.Key = KeyFormat(o.format("keyFormat", "", egressKeyFormats))
 	o.javaFormats()
 	o.schemaOf(&e)
+	e.OutputTopics = o.outputTopics()
 	o.misplaced("topics", "functions name the topic of each record that they send: remove it")
 	o.misplaced("topic", "functions name the topic of each record that they send: remove it")
 	if e.ID == (protocol.TypeName{}) {
@@ -28,6 +29,33 @@ func (r *reader) egress(o *object) {
 	e.Position = o.where("id")
 	r.addressAt[e.Position] = o.where("address")
 	r.declareEgress(e)
+}
+
+func (o *object) outputTopics() (names []string) {
+	for _, n := range o.children("outputTopics") {
+		name, ok := n.text()
+		if !ok {
+			continue
+		}
+		if err := CheckTopic(name); err != nil {
+			n.report(err.Error(), "")
+		}
+		names = append(names, name)
+	}
+	return names
+}
+
+// OutputTopics returns the topics that the egresses list on the application's own cluster, sorted,
+// and each once. Others are added to them.
+func (m *Module) OutputTopics(others ...string) []string {
+	names := slices.Clone(others)
+	for i := range m.Egresses {
+		if e := &m.Egresses[i]; e.OtherCluster == nil {
+			names = append(names, e.OutputTopics...)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // applicationOfEgress reads the key by which a generated module names its application and its

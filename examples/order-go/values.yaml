@@ -5,6 +5,6 @@ brokers: kafka:9092
 replicaCount: 2
 drain: 30s
 env: {BANK_URL: "https://bank.example.com/"}
-topics: {create: true, egress: [results, revenue], replication: 3}
+topics: {create: true, replication: 3}
 admin: {tokensSecret: shop-admin}
 web: {enabled: true, tokensSecret: shop-web}

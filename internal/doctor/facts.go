@@ -216,7 +216,7 @@ type Settings struct {
 	SessionTimeout, TransactionTimeout time.Duration
 	// MaxStop is how long the application may be stopped; 0: three days, a long weekend.
 	MaxStop time.Duration
-	// Egress topics to look at; a module does not name them.
+	// Egress has the output topics to look at.
 	Egress []string
 	// Partitions is N if it is given on the command line.
 	Partitions int32

@@ -28,9 +28,15 @@ type application struct {
 func newApplication(declared *plan.App) *application {
 	a := &application{plan: declared, at: plan.DefaultAddresses}
 	a.program = &cli.Program{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, LookupEnv: os.LookupEnv, BuiltIn: &cli.BuiltIn{
-		ID: declared.Name, Command: serving.ProgramName(), Module: func() []byte { return declared.Module(a.at) }, Open: a.open,
+		ID: declared.Name, Command: serving.ProgramName(), Module: a.module, Open: a.open,
 	}}
 	return a
+}
+
+// module returns the generated module, with the output topics that this process would write to.
+func (a *application) module() []byte {
+	_ = a.plan.ExpandOutputs() // Only commands that call the functions need all variables, and Open reports that.
+	return a.plan.Module(a.at)
 }
 
 // adapt changes the commands that depend on where the functions and the web clients are served.

@@ -38,6 +38,7 @@ func TestOneApplicationInBothForms(t *testing.T) {
 	t.Run("SIGTERM drains before the dependencies are closed", d.drains)
 	t.Run("dev closes the dependencies", d.develops)
 	t.Run("commands need no module file", d.needsNoFile)
+	t.Run("doctor and topics know the output topics", d.knowsItsOutputTopics)
 }
 
 func (d *deployment) isSmall(t *testing.T) {
@@ -125,6 +126,17 @@ func (d *deployment) develops(t *testing.T) {
 	stop(t, dev)
 	if dev.Count("resource closed") != 1 {
 		t.Error("dev has not closed its dependency once")
+	}
+}
+
+func (d *deployment) knowsItsOutputTopics(t *testing.T) {
+	broker := attribute(t, d.whole.start(t, "broker", "--addr", freePort, "--topic", "starts:1"), "broker")
+	const advice = "--create --topic ticks"
+	d.whole.says(t, 0, advice, "doctor", "--brokers", broker)
+	printed := write(t, filepath.Join(t.TempDir(), "module.yaml"), d.light.says(t, 0, "outputTopics", "module"))
+	d.separate.says(t, 0, "ticks", "topics", "--create", "--module", printed, "--brokers", broker)
+	if report := d.whole.says(t, 0, "1 topic exists", "doctor", "--brokers", broker); strings.Contains(report, advice) {
+		t.Errorf("topics --create has left the output topic missing:\n%s", report)
 	}
 }
 

@@ -75,7 +75,8 @@ func runDoctor(ctx context.Context, p *cli.Program, flags doctorFlags) error {
 		return err
 	}
 	facts, err := doctor.Gather(ctx, app.Reading, doctor.Settings{
-		Module: app.Module, Egress: flags.egress, Partitions: flags.partitions, MaxStop: flags.maxStop, Endpoints: flags.endpoints,
+		Module: app.Module, Egress: app.Module.OutputTopics(flags.egress...),
+		Partitions: flags.partitions, MaxStop: flags.maxStop, Endpoints: flags.endpoints,
 		SessionTimeout: flags.sessionTimeout, TransactionTimeout: flags.transactionTimeout, Dial: p.Network.Dial,
 	})
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/cli"
 	"github.com/statefun-kafka/statefun-kafka/internal/doctor"
 	"github.com/statefun-kafka/statefun-kafka/internal/kafka/topics"
+	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
 type topicsFlags struct {
@@ -77,7 +78,7 @@ func runTopics(ctx context.Context, p *cli.Program, flags topicsFlags) error {
 	if err := app.DiscoverTopics(ctx, cl); err != nil {
 		return err
 	}
-	plan, err := topics.New(ctx, cl, app.Module, flags.options())
+	plan, err := topics.New(ctx, cl, app.Module, flags.options(app.Module))
 	if plan == nil {
 		return err
 	}
@@ -118,7 +119,7 @@ func runTopics(ctx context.Context, p *cli.Program, flags topicsFlags) error {
 	return nil
 }
 
-func (f *topicsFlags) options() topics.Options {
+func (f *topicsFlags) options(m *module.Module) topics.Options {
 	opt := topics.Options{
 		Partitions: f.partitions, Replication: f.replication,
 		// Without --create too, the plan has a missing ingress topic only if --create would create it.
@@ -126,6 +127,9 @@ func (f *topicsFlags) options() topics.Options {
 	}
 	for _, t := range f.egress.Topics {
 		opt.Egress = append(opt.Egress, topics.Topic{Name: t.Name, Partitions: t.Partitions})
+	}
+	for _, name := range m.OutputTopics() { // They come last, so that the partitions of a flag count.
+		opt.Egress = append(opt.Egress, topics.Topic{Name: name})
 	}
 	return opt
 }

@@ -96,7 +96,7 @@ type Options struct {
 	CreateIngress bool
 	// IngressPartitions is for ingress topics that are created; 0 is N if given, else 4.
 	IngressPartitions int32
-	// Egress topics to create when they are missing. A module does not name its egress topics, its functions do.
+	// Egress has the output topics to create when they are missing. Of two with one name, the first counts.
 	Egress []Topic
 	// ProbeTimeout bounds the trial of transactions; 0 is 15 s.
 	ProbeTimeout time.Duration

@@ -134,8 +134,8 @@ func (c *comparison) egresses() {
 		before, after := c.was.egresses[name], c.is.egresses[name]
 		elsewhere := before.OtherCluster != nil || after.OtherCluster != nil
 		compare(c.was.settings[name], c.is.settings[name], func(key, was, is string) {
-			if strings.HasPrefix(key, "properties.") || key == "address" && !elsewhere {
-				return // see below, and the application's brokers
+			if strings.HasPrefix(key, "properties.") || key == "address" && !elsewhere || strings.HasPrefix(key, "outputTopics") {
+				return // See below, and the application's brokers. Only commands use outputTopics.
 			}
 			c.add(Change{Part: name, Key: key, Before: was, After: is, Refused: refusedIf(elsewhere, otherEgress)})
 		})

@@ -30,7 +30,7 @@ type Dependency struct {
 type Output struct {
 	Place    string // FILE:LINE, and the field
 	Declared string // may have placeholders
-	Topic    string // set by Open
+	Topic    string // set by ExpandOutputs
 	Type     reflect.Type
 }
 
@@ -41,10 +41,7 @@ func (a *App) IsOpen() bool { return a.isOpen }
 // declarations. Call it once, before the first call of a function, and call closeAll after the last
 // one has ended. If Open fails, it has closed what it had opened.
 func (a *App) Open(ctx context.Context) (closeAll func() error, err error) {
-	for _, o := range a.Outputs {
-		err = errors.Join(err, o.expand())
-	}
-	if err != nil {
+	if err := a.ExpandOutputs(); err != nil {
 		return nil, err
 	}
 	var closers []func() error
@@ -136,12 +133,25 @@ func Expand(name string) (expanded string, err error) {
 	return expanded, err
 }
 
-func (o *Output) expand() (err error) {
-	if o.Topic, err = Expand(o.Declared); err == nil {
-		err = protocol.CheckTopic(o.Topic)
+// ExpandOutputs fills in the placeholders of all outputs whose variables are set, and names the others.
+func (a *App) ExpandOutputs() (err error) {
+	for _, o := range a.Outputs {
+		err = errors.Join(err, o.expand())
+	}
+	return err
+}
+
+func (o *Output) expand() error {
+	if o.Topic != "" { // Functions may read it already.
+		return nil
+	}
+	topic, err := Expand(o.Declared)
+	if err == nil {
+		err = protocol.CheckTopic(topic)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: the topic %s: %w", o.Place, o.Declared, err)
 	}
+	o.Topic = topic
 	return nil
 }
