@@ -1,16 +1,19 @@
-# The cart with two workers on Redpanda. docs/start/ship.md builds the two images, and makes the files module.yaml, tokens, web-tokens, function-token and .env.
+# The cart with two workers on Redpanda. docs/start/ship.md builds the two images, and makes the files module.yaml, tokens, web-tokens and .env.
 name: cart
 
 # The option z lets containers read these files under SELinux.
 x-module: &module ./module.yaml:/module.yaml:ro,z
 x-tokens: &tokens ./tokens:/tokens:ro,z
 x-web-tokens: &web-tokens ./web-tokens:/run/web/tokens:ro,z
-x-function-token: &function-token ./function-token:/run/function-token:ro,z
+
+x-function-token: &function-token function-token:/run/function-token:ro
+x-after-function-token: &after-function-token
+  function-token: {condition: service_completed_successfully}
 
 # Add the values of the module's placeholders here, such as BANK_URL: https://bank.example.com/
 x-environment: &environment
   STATEFUN_MODULE: /module.yaml
-  STATEFUN_FUNCTION_TOKEN_FILE: &function-token-file /run/function-token
+  STATEFUN_FUNCTION_TOKEN_FILE: &function-token-file /run/function-token/token
 
 # How long a stop waits for calls under way. Keep the grace period at least 5 seconds longer.
 x-drain: &drain 30s
@@ -27,6 +30,7 @@ x-worker: &worker
     # This is for commands, such as: docker compose exec worker-1 statefun-kafka status
     STATEFUN_TOKEN: ${STATEFUN_TOKEN:?write the token into the file .env}
   depends_on:
+    <<: *after-function-token
     redpanda: {condition: service_healthy}
   restart: unless-stopped
   stop_grace_period: *grace-period
@@ -49,6 +53,18 @@ services:
       start_period: 60s
       retries: 30
 
+  # The first start makes the token that workers send, and that the functions demand. A new volume belongs to root.
+  function-token:
+    image: cart
+    pull_policy: never
+    user: root
+    command:
+      - python
+      - -c
+      - import pathlib, secrets; p = pathlib.Path('/run/function-token/token'); p.exists() or p.write_text(secrets.token_hex(32))
+    volumes: ["function-token:/run/function-token"]
+    healthcheck: {disable: true}
+
   cart-functions:
     image: cart
     pull_policy: never
@@ -56,6 +72,7 @@ services:
       STATEFUN_DRAIN: *drain
       STATEFUN_FUNCTION_TOKEN_FILE: *function-token-file
     volumes: [*function-token]
+    depends_on: *after-function-token
     restart: unless-stopped
     stop_grace_period: *grace-period
 
@@ -78,9 +95,11 @@ services:
     profiles: [cli]
     environment: *environment
     volumes: [*module, *web-tokens, *function-token]
+    depends_on: *after-function-token
     healthcheck: {disable: true}
 
 volumes:
+  function-token:
   redpanda:
   state-1:
   state-2:

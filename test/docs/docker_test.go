@@ -40,7 +40,8 @@ type composeService struct {
 	Command, Volumes, Ports []string
 	Environment             map[string]string
 	Healthcheck             struct{ Test []string }
-	GracePeriod             string `yaml:"stop_grace_period"`
+	GracePeriod             string                                `yaml:"stop_grace_period"`
+	DependsOn               map[string]struct{ Condition string } `yaml:"depends_on"`
 }
 
 type container struct {
@@ -152,6 +153,12 @@ func (d *docker) create(name string) *container {
 	if d.images[s.Image] == nil {
 		d.t.Fatalf("the image %q of the service %s was not built", s.Image, name)
 	}
+	for other, on := range s.DependsOn {
+		if on.Condition == "service_completed_successfully" {
+			c := d.create(other)
+			d.finish(c.command(c.service.Command))
+		}
+	}
 	_, port, _ := net.SplitHostPort(d.functions)
 	web := realkafka.FreeAddress(d.t)
 	for _, mapping := range s.Ports {
@@ -170,6 +177,8 @@ func (d *docker) create(name string) *container {
 		if strings.HasPrefix(volume, "./") {
 			path = filepath.Join(d.t.TempDir(), parts[0])
 			files[path] = d.readAsAnotherUser(filepath.Join(d.directory, parts[0]))
+		} else {
+			d.must(os.MkdirAll(path, 0o700))
 		}
 		if parts[1] == "/var/lib/statefun-kafka" { // the worker's image has its state folder there
 			s.Environment["STATEFUN_STATE_DIR"] = parts[1] + "/state"
