@@ -62,6 +62,9 @@ const (
 	AgainHeader = "statefun.workflow/again"
 	// AnewHeader names the Restart that has begun the sender. A workflow whose last run has ended without that name runs again.
 	AnewHeader = "statefun.workflow/anew"
+	// AnewVersion stands before the number in VersionHeader if the message has AnewHeader. A server of 0.9.0
+	// would answer with work that may be undone. It takes the digits for a version that it lacks, and waits.
+	AnewVersion = "10000000000000000000"
 	// FiredHeader is on a timer, and says when it was due and when it fired.
 	FiredHeader = protocol.FiredHeader
 	// PurposeHeader is on the message of a typed client, and says what that client asks for.

@@ -70,6 +70,7 @@ func (j *journal) nextEpoch() *journal {
 	next := &journal{
 		Format: j.Format, Rules: j.Rules, Version: j.Version, Run: j.Run, First: j.First, Began: j.Began, Asked: j.Asked, Start: j.Start,
 		Epoch: j.Epoch + 1, Renewed: maps.Collect(maps.All(j.Renewed)), Reverted: j.Reverted, Waiting: j.Waiting, Anew: j.Anew,
+		Alike: j.Alike,
 	}
 	if j.Spent != nil {
 		next.Spent = &spent{maps.Collect(maps.All(j.Spent.Keys))}

@@ -49,6 +49,21 @@ func (in input) text() string {
 // canonical is a fingerprint in which, also within an own encoding, the order of keys and zeros do not count.
 func (in input) canonical() string { return (&printer{isCanonical: true}).digest(in.values) }
 
+// startDigests returns journal.Asked, and Alike if an own encoding may write the same start in another way.
+func startDigests(t *Type, start reflect.Value) (asked, alike string) {
+	var p printer
+	in := inputOf(nil, reflect.ValueOf(t.Name), start)
+	if asked = p.digest(in.values); p.hasOwnObject {
+		alike = in.canonical()
+	}
+	return asked, alike
+}
+
+// hasStart reports whether a run with these digests has had the start of the journal.
+func (j *journal) hasStart(asked, alike string) bool {
+	return asked == j.Asked || alike != "" && alike == j.Alike
+}
+
 func (in input) matches(text string) bool {
 	if text == "" || in.values == nil {
 		return text == in.text()

@@ -25,6 +25,7 @@ type journal struct {
 	Run      string         `json:"run"`
 	Began    int64          `json:"began"`
 	Asked    string         `json:"asked"`
+	Alike    string         `json:"alike,omitzero"` // see startDigests
 	Start    *packed        `json:"start"`
 	Waiting  string         `json:"waiting,omitzero"`
 	Callers  []*caller      `json:"callers,omitempty"`
@@ -91,6 +92,7 @@ type ended struct {
 	State   string          `json:"state"`
 	At      int64           `json:"at"`
 	Asked   string          `json:"asked"`
+	Alike   string          `json:"alike,omitzero"`
 	Result  *packed         `json:"result,omitzero"`
 	Unread  int             `json:"unread,omitzero"`
 	Shown   json.RawMessage `json:"shown,omitzero"`

@@ -44,7 +44,9 @@ func (a *address) takeStart(m statefun.Message) error {
 	if err != nil {
 		return err
 	}
-	j := &journal{Run: digest(a.self.String()+" "+a.id, 12), Asked: fingerprint(reflect.ValueOf(t.Name), value)}
+	j := &journal{Run: digest(a.self.String()+" "+a.id, 12)}
+	j.Asked, j.Alike = startDigests(t, value)
+	isSame := last != nil && j.hasStart(last.Asked, last.Alike) || last == nil && a.j != nil && j.hasStart(a.j.Asked, a.j.Alike)
 	waiter, wantsReceipt := a.asker(), a.from.asksFor(wire.PurposeStart)
 	_, wantsAgain := m.Header(wire.AgainHeader)
 	if a.from != nil && !a.from.isWeb() {
@@ -60,11 +62,11 @@ func (a *address) takeStart(m statefun.Message) error {
 	switch hasFailed := last != nil && last.State == wire.Failed; {
 	case hasFailed && cmp.Or(last.First, last.Run) == j.Run:
 		err = a.goOnWithCaller()
-	case isAnew, hasFailed && wantsAgain && a.from != nil, a.j == nil && a.end == nil && (last == nil || last.Asked != j.Asked):
+	case isAnew, hasFailed && wantsAgain && a.from != nil, a.j == nil && a.end == nil && !isSame:
 		err = a.beginFirst(j, t, start)
-	case last != nil && last.Asked == j.Asked && last.State != wire.Done && waiter == nil:
+	case last != nil && isSame && last.State != wire.Done && waiter == nil:
 		a.warn("the same start again: to run it again, use 'workflows retry'", "state", last.State)
-	case last != nil && last.Asked != j.Asked, last == nil && a.j.Asked != j.Asked:
+	case !isSame:
 		return a.refuse(wire.ReasonOtherStart, statusConflict)
 	}
 	if wantsReceipt {
@@ -198,7 +200,7 @@ func (a *address) takeOutcome() error {
 		a.stopCode()
 		return a.begin(&journal{
 			Run: digest(j.Run, 12), First: cmp.Or(j.First, j.Run), Asked: j.Asked, Start: o.restart, Waiting: j.Waiting, Callers: j.Callers,
-			Epoch: j.Epoch, Anew: j.Anew,
+			Epoch: j.Epoch, Anew: j.Anew, Alike: j.Alike,
 		})
 	case o.err == nil:
 		a.conclude(wire.Done, o.result, nil)
@@ -230,7 +232,8 @@ const nobodyWaits = " "
 
 // conclude ends the run, and tells those who wait. Failure is nil if the run is done.
 func (a *address) conclude(state string, result *packed, failure *Error) {
-	j, e := a.j, &ended{State: state, At: a.at, Asked: a.j.Asked, Result: result, Unread: a.box.count(), Run: a.j.Run, First: a.j.First, Anew: a.j.Anew}
+	j := a.j
+	e := &ended{State: state, At: a.at, Asked: j.Asked, Alike: j.Alike, Result: result, Unread: a.box.count(), Run: j.Run, First: j.First, Anew: j.Anew}
 	if r := a.run; r != nil { // A reply has the time of its cause, which can lie before a later signal.
 		e.At, e.Shown, e.Cancel = max(a.at, r.now), r.shownJSON(), r.cancels > 0 && state != wire.Cancelled
 	}
