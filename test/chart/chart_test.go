@@ -320,6 +320,7 @@ func TestTheGracePeriodFollowsTheDrain(t *testing.T) {
 		"drain=0s": 15, "drain=90s": 97, "drain=2m": 127, "drain=1m30s": 97, "drain=1min30s": 97, "drain=2min,terminationGracePeriodSeconds=300": 300,
 		"module=spec:\n  drain: 1 min\n": 67, "module=spec:\n  # drain: 1min\n": 15, "drain=20s,module=spec:\n  drain: 1min\n": 27,
 		"module=spec:\n  drain: 20s\n---\nspec:\n  drain: 5min\n": 307,
+		"module=,moduleInImage=true":                              127, "module=,moduleConfigMap=own": 127, "drain=20s,module=,moduleInImage=true": 27,
 	} {
 		pod := workers(t, install(t, set)).Spec.Template.Spec
 		if got := *pod.TerminationGracePeriodSeconds; got != want {

@@ -192,9 +192,14 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end }}
 {{- end }}
 
-{{/* The seconds between SIGTERM and SIGKILL. A worker ends within 2 seconds after its drain, and 5 more are to spare. */}}
+{{/* The seconds between SIGTERM and SIGKILL. A worker ends within 2 seconds after its drain, and 5 more are to spare.
+A module that the chart does not see may have the longest drain that SDKs generate. A pod that ends sooner loses no time by it. */}}
 {{- define "statefun-kafka.gracePeriod" -}}
-{{- max .Values.terminationGracePeriodSeconds (add (atoi (include "statefun-kafka.drainSeconds" .)) 7) }}
+{{- $drain := atoi (include "statefun-kafka.drainSeconds" .) }}
+{{- if and (not .Values.drain) (or .Values.moduleConfigMap (include "statefun-kafka.moduleInImage" .)) }}
+{{- $drain = max $drain 120 }}
+{{- end }}
+{{- max .Values.terminationGracePeriodSeconds (add $drain 7) }}
 {{- end }}
 
 {{/* The keys of the ConfigMap that is mounted as the module's folder; nothing if moduleConfigMap has all files. */}}
