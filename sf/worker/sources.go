@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -23,28 +24,61 @@ const pollInterval = 300 * time.Millisecond
 
 // sources say how the go command builds this program again, in the working directory.
 type sources struct {
-	mainPackage string
+	mainPackage string // empty if it is not known
 	flags       []string
 }
 
 // keptFlags are the flags of the first build that a rebuild repeats.
 var keptFlags = []string{"-tags", "-race", "-trimpath", "-gcflags", "-ldflags"}
 
+// ownSources must be called on the goroutine of main.
 func ownSources() *sources {
-	s := &sources{mainPackage: "."}
 	build, isKnown := debug.ReadBuildInfo()
 	if !isKnown {
-		return s
+		return &sources{}
 	}
-	if build.Path != "command-line-arguments" { // as after go run main.go
-		s.mainPackage = build.Path
+	return sourcesOf(build, mainFile())
+}
+
+func sourcesOf(build *debug.BuildInfo, mainFile string) *sources {
+	s := &sources{mainPackage: build.Path}
+	if build.Path == "command-line-arguments" { // as after go run cmd/shop/main.go
+		s.mainPackage = ""
+		if _, err := os.Stat(mainFile); err == nil { // After -trimpath, only a file of the working directory is found.
+			s.mainPackage, _ = filepath.Abs(filepath.Dir(mainFile))
+		}
 	}
 	for _, setting := range build.Settings {
 		if slices.Contains(keptFlags, setting.Key) {
 			s.flags = append(s.flags, setting.Key+"="+setting.Value)
 		}
 	}
+	// go run does not ask git, which refuses to answer in a folder of another user.
+	if !slices.ContainsFunc(build.Settings, func(setting debug.BuildSetting) bool { return setting.Key == "vcs" }) {
+		s.flags = append(s.flags, "-buildvcs=false")
+	}
 	return s
+}
+
+// mainFile returns the file of the function main, or "" on another goroutine.
+func mainFile() string {
+	callers := make([]uintptr, 64)
+	frames := runtime.CallersFrames(callers[:runtime.Callers(0, callers)])
+	for {
+		frame, more := frames.Next()
+		if frame.Function == "main.main" {
+			return frame.File
+		}
+		if !more {
+			return ""
+		}
+	}
+}
+
+// mayLoseLinkerFlags reports whether a rebuild may lack the -ldflags of the first build. Go does not
+// record them beside -trimpath.
+func (s *sources) mayLoseLinkerFlags() bool {
+	return slices.Contains(s.flags, "-trimpath=true") && !strings.Contains(os.Getenv("GOFLAGS"), "-ldflags")
 }
 
 func (s *sources) goCommand(ctx context.Context, args ...string) *exec.Cmd {
@@ -69,6 +103,9 @@ const listFormat = `{{with $m := .Module}}{{if or $m.Main (and $m.Replace (not $
 
 // list returns the folders and files from which the program is built. It also works while the code does not compile.
 func (s *sources) list(ctx context.Context) ([]string, error) {
+	if s.mainPackage == "" {
+		return nil, errors.New("its package is not known: give go run a folder, such as ./cmd/shop, and not a file")
+	}
 	var complaint bytes.Buffer
 	cmd := s.goCommand(ctx, "list", "-e", "-deps", "-f", listFormat)
 	cmd.Stderr = &complaint
@@ -92,6 +129,9 @@ func (s *sources) watch(ctx context.Context, log *slog.Logger, rebuild func()) {
 			log.Warn("dev cannot rebuild the program: start it in the folder of its sources with go in the PATH, or give --watch=false", "error", err)
 		}
 		return
+	}
+	if s.mayLoseLinkerFlags() {
+		log.Warn("after -trimpath, dev cannot know the -ldflags of the program, so a rebuild has none: if it needs some, put them into GOFLAGS")
 	}
 	built := stampsOf(paths)
 	log.Info("the program is rebuilt when a source file is saved", "files", len(built))
