@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
@@ -31,7 +32,11 @@ const (
 // defaultClient keeps more connections than that of net/http, because each waiting call holds one.
 var defaultClient = &http.Client{Transport: &http.Transport{
 	Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true, MaxIdleConnsPerHost: 256, IdleConnTimeout: time.Minute,
+	HTTP2: &http.HTTP2Config{SendPingTimeout: longestWait, PingTimeout: grace}, // Calls with short deadlines prove no silence.
 }}
+
+// errSilent ends an attempt to which a worker should have answered by now.
+var errSilent = fmt.Errorf("no response: %w", context.DeadlineExceeded)
 
 // A run is an Exchange with what its attempts have shown.
 type run struct {
@@ -90,13 +95,14 @@ func (r *run) isFinal(got *Response) bool {
 
 // attempt makes one request, and notes whether a worker may have got one whose response is lost.
 func (r *run) attempt(ctx context.Context, wait time.Duration) (*Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, wait+grace)
+	ctx, cancel := context.WithTimeoutCause(ctx, wait+grace, errSilent)
 	defer cancel()
 	var isTraced atomic.Bool // A transport of the program may report nothing.
 	var connections atomic.Int32
+	var last atomic.Pointer[net.Conn]
 	request, err := r.request(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: func(string) { isTraced.Store(true) },
-		GotConn: func(httptrace.GotConnInfo) { connections.Add(1) },
+		GotConn: func(got httptrace.GotConnInfo) { connections.Add(1); last.Store(&got.Conn) },
 	}), wait)
 	if err != nil {
 		return nil, err
@@ -105,6 +111,11 @@ func (r *run) attempt(ctx context.Context, wait time.Duration) (*Response, error
 	// Package net/http itself repeats a request with a key on a second connection, if the first one breaks.
 	if connections.Load() > 1 || err != nil && (connections.Load() > 0 || !isTraced.Load()) {
 		r.mayHaveArrived = true
+	}
+	// HTTP/2 would use the silent connection again, and the idle ones may lead to the same lost machine.
+	if conn := last.Load(); err != nil && conn != nil && *conn != nil && errors.Is(context.Cause(ctx), errSilent) {
+		_ = (*conn).Close() // Other requests on it are repeated with their keys.
+		cmp.Or(r.HTTP, defaultClient).CloseIdleConnections()
 	}
 	return got, err
 }
