@@ -139,7 +139,7 @@ func accept[M any](f *function, sender string) *handler {
 	if h == nil {
 		return nil
 	}
-	t, call := readType[M](f.builder.Name), callOf[M](f, h)
+	t, call := statefun.RefuseStrayKeys(readType[M](f.builder.Name)), callOf[M](f, h)
 	own, ofOutside, ownPrefix := reflect.TypeFor[M](), outsideType[M](f.builder.Name), f.builder.Name+"/"
 	refusesNull := own.Kind() == reflect.Struct && builtIn[own] == nil && !jsontype.HasOwnEncoding(own)
 	hasDurations := holds(own, func(part reflect.Type) bool { return part == durationType })
@@ -156,11 +156,6 @@ func accept[M any](f *function, sender string) *handler {
 		// JSON makes an empty struct of null. Only then are the bytes needed, which may cost a copy.
 		if refusesNull && reflect.ValueOf(&value).Elem().IsZero() && string(bytes.TrimSpace(m.Bytes())) == "null" {
 			return Invalid("the value is null, which is no %s: to take null, use a pointer", own)
-		}
-		if reader == &t && f.timerTypes != nil {
-			if err := f.checkTimerKeys(m, reflect.ValueOf(new(value)).Elem()); err != nil {
-				return ctx.fail(fmt.Errorf("read a message %s: %w", t.Name(), err))
-			}
 		}
 		if hasDurations && reader == &ofOutside && ctx.isWatched() {
 			ctx.turn.handler = h

@@ -1,6 +1,7 @@
 package sf
 
 import (
+	"cmp"
 	"encoding"
 	"encoding/json"
 	"reflect"
@@ -16,35 +17,39 @@ type jsonUse int
 
 const (
 	ofOutside jsonUse = iota // Another program reads or writes the value.
+	ofOutput                 // The application writes it for another program.
 	ofMessage                // The application reads what it has written.
 	ofState                  // It does so for a long time, and from its own state.
 )
 
-// checkJSON refuses what JSON would lose of a type: now, or after a field is renamed. Package
-// statefun only warns of the same mistakes.
+// checkJSON refuses what JSON would lose of a type: now, or after a field is renamed.
 func (f *function) checkJSON(t reflect.Type, use jsonUse) {
 	if use == ofState && holds(t, isProto) && (len(jsontype.OfState(reflect.PointerTo(t))) > 0 || holds(t, isProtoWithList)) {
 		f.refuse("%s has a Protobuf message, which encoding/json cannot store: wrap the parts in your own message, with a repeated field for a list", t)
 		return
 	}
 	problemsOf := jsontype.OfState // The application reads its messages back too.
-	if use == ofOutside {
+	switch use {
+	case ofOutside:
 		problemsOf = jsontype.OfMessage
+	case ofOutput:
+		problemsOf = jsontype.OfOutput
 	}
 	for _, problem := range problemsOf(reflect.PointerTo(t)) {
 		f.refuse("%s", problem)
 	}
-	eachPart(t, map[reflect.Type]bool{}, func(part reflect.Type) {
+	own := withoutPointer(cmp.Or(f.Type, t)).PkgPath() // A client has no function.
+	jsontype.EachPart(t, func(part reflect.Type) {
 		_, isReply := reflect.New(part).Interface().(anyReply)
 		switch {
 		case isReply && use != ofState:
 			f.refuse("%s cannot be sent in a %s, because the module would lack the way back: keep it in a state", part, t)
-		case part.Kind() == reflect.Interface && part.NumMethod() == 0 && use != ofOutside:
+		case part.Kind() == reflect.Interface && part.NumMethod() == 0 && use >= ofMessage:
 			f.refuse("%s has a value of the type any, which does not come back from JSON as it was: use a concrete type or json.RawMessage", t)
 		case readsIntoCopy(part):
 			f.refuse("UnmarshalJSON or UnmarshalText of %s would fill only a copy: give it the receiver *%s", part, part.Name())
-		case part.Kind() == reflect.Struct && !jsontype.HasOwnEncoding(part) && part.PkgPath() != "database/sql": // Its Null types have no tags.
-			f.checkKeys(part, use)
+		case part.Kind() == reflect.Struct && !jsontype.HasOwnEncoding(part):
+			f.checkKeys(part, use, part.PkgPath() == "" || part.PkgPath() == own)
 		}
 	})
 }
@@ -67,7 +72,8 @@ func readsIntoCopy(t reflect.Type) bool {
 	return t.Implements(reflect.TypeFor[json.Unmarshaler]()) || t.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
 }
 
-func (f *function) checkKeys(t reflect.Type, use jsonUse) {
+// checkKeys demands tags only in the program's own package, because it may be unable to change another.
+func (f *function) checkKeys(t reflect.Type, use jsonUse, isOwn bool) {
 	for field := range t.Fields() {
 		options := strings.Split(field.Tag.Get("json"), ",")
 		if _, err := lenient.ZoneOf(field); err != nil {
@@ -75,36 +81,10 @@ func (f *function) checkKeys(t reflect.Type, use jsonUse) {
 		}
 		switch kind := field.Type.Kind(); {
 		case !field.IsExported() || field.Anonymous && withoutPointer(field.Type).Kind() == reflect.Struct:
-		case options[0] == "":
+		case options[0] == "" && isOwn:
 			f.refuse("%s.%s would lose its stored values if it were renamed: tag it `json:%q`", t, field.Name, strings.ToLower(field.Name))
 		case use == ofState && (kind == reflect.Slice || kind == reflect.Map) && slices.Contains(options[1:], "omitempty"):
-			f.refuse("with omitempty, an empty %s.%s would come back as nil: write omitzero", t, field.Name)
+			f.refuse("with omitempty, an empty %s.%s would come back as nil: write omitzero. If the struct is of a library, declare your own", t, field.Name)
 		}
 	}
-}
-
-// eachPart visits a type, and the types within it that JSON writes.
-func eachPart(t reflect.Type, seen map[reflect.Type]bool, visit func(reflect.Type)) {
-	if seen[t] {
-		return
-	}
-	seen[t] = true
-	visit(t)
-	if jsontype.HasOwnEncoding(t) {
-		return
-	}
-	switch t.Kind() {
-	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
-		eachPart(t.Elem(), seen, visit)
-	case reflect.Struct:
-		for field := range t.Fields() {
-			if isInJSON(field) {
-				eachPart(field.Type, seen, visit)
-			}
-		}
-	}
-}
-
-func isInJSON(field reflect.StructField) bool {
-	return field.Tag.Get("json") != "-" && (field.IsExported() || field.Anonymous)
 }

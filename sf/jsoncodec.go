@@ -1,22 +1,16 @@
 package sf
 
 import (
-	"bytes"
-	"cmp"
 	"encoding/json"
-	"errors"
-	"fmt"
-	"math"
 	"reflect"
-	"strings"
 	"sync"
 	"time"
-	"unicode/utf8"
 	"unsafe"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/plainjson"
 	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/jsontype"
 	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/lenient"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/readback"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
@@ -52,6 +46,21 @@ func jsonCodec(t reflect.Type) codec {
 			return general.encode(v)
 		},
 	}
+}
+
+// ownJSONCodec is jsonCodec for what the application reads back. It refuses a value that would change.
+func ownJSONCodec(t reflect.Type) codec {
+	c, guard := jsonCodec(t), readback.Of(t)
+	if encode := c.encode; guard.HasHalves() {
+		c.encode = func(v reflect.Value) ([]byte, error) {
+			text, err := encode(v)
+			if err != nil {
+				return nil, err
+			}
+			return text, guard.CheckHalves(v, text)
+		}
+	}
+	return c
 }
 
 func addressable(v reflect.Value) reflect.Value {
@@ -92,8 +101,7 @@ func (s *scratch) release() {
 
 // generalJSONCodec is jsonCodec by package encoding/json, which alone decides what is an error.
 func generalJSONCodec(t reflect.Type) codec {
-	mayChange := holds(t, func(part reflect.Type) bool { return isTimeType(part) || isPointerWithIsZero(part) })
-	empty := emptyBehindPointer(t)
+	guard, empty := readback.Of(t), emptyBehindPointer(t)
 	return codec{
 		isJSON: true,
 		decode: func(src []byte, into reflect.Value) error {
@@ -107,13 +115,7 @@ func generalJSONCodec(t reflect.Type) codec {
 			}
 			v = addressable(v) // MarshalJSON may have a pointer receiver.
 			text, err := json.Marshal(v.Addr().Interface())
-			// A walk is slow, so it needs a reason. Few types can change without a trace in the JSON.
-			if isBadNumber(err) || err == nil && (mayChange || bytes.Contains(text, replacedByte)) {
-				if path, fault := findChange(v); fault != "" {
-					return nil, fmt.Errorf("%s %s", cmp.Or(strings.TrimPrefix(path, "."), "the value"), fault)
-				}
-			}
-			return text, err
+			return text, guard.CheckWritten(v, text, err)
 		},
 	}
 }
@@ -129,82 +131,6 @@ func emptyBehindPointer(t reflect.Type) reflect.Value {
 		return reflect.MakeMap(target)
 	}
 	return reflect.Value{}
-}
-
-// replacedByte is what encoding/json writes for a byte that is not UTF-8.
-var replacedByte = []byte(`\ufffd`)
-
-// isBadNumber is false for the error of a cycle, in which findChange would not end.
-func isBadNumber(err error) bool {
-	unsupported, is := errors.AsType[*json.UnsupportedValueError](err)
-	return is && unsupported.Value.CanFloat()
-}
-
-// findChange returns the path to the first part of a value that JSON does not keep, and why.
-func findChange(v reflect.Value) (path, fault string) {
-	switch {
-	case v.Type() == timeType && v.CanInterface():
-		if _, offset := v.Interface().(time.Time).Zone(); offset%60 != 0 {
-			return "", "has a zone whose offset has seconds, which JSON drops: convert the time with UTC()"
-		}
-	case !v.CanInterface() && v.Kind() != reflect.Struct, v.Type().PkgPath() != "" && jsontype.HasOwnEncoding(v.Type()):
-	case v.Kind() == reflect.String && !utf8.ValidString(v.String()):
-		return "", "is not UTF-8, so JSON would change it: use []byte, or cut texts between their runes"
-	case v.CanFloat() && (math.IsNaN(v.Float()) || math.IsInf(v.Float(), 0)):
-		return "", fmt.Sprintf("is %v, which JSON cannot carry", v.Float())
-	case (v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface) && !v.IsNil():
-		return findChange(v.Elem())
-	case v.Kind() == reflect.Struct:
-		return findChangeInFields(v)
-	case v.Kind() == reflect.Map:
-		return findChangeInEntries(v)
-	case (v.Kind() == reflect.Slice || v.Kind() == reflect.Array) && v.Type().Elem().Kind() != reflect.Uint8:
-		for i := range v.Len() {
-			if path, fault := findChange(v.Index(i)); fault != "" {
-				return fmt.Sprintf("[%d]%s", i, path), fault
-			}
-		}
-	}
-	return "", ""
-}
-
-func findChangeInFields(v reflect.Value) (path, fault string) {
-	for field, value := range v.Fields() {
-		if !isInJSON(field) {
-			continue
-		}
-		if isOmittedPointer(field, value) {
-			return "." + field.Name, "points to a zero value, which omitzero would turn into nil: write omitempty"
-		}
-		if path, fault := findChange(value); fault != "" {
-			return "." + field.Name + path, fault
-		}
-	}
-	return "", ""
-}
-
-type zeroer interface{ IsZero() bool }
-
-func isPointerWithIsZero(t reflect.Type) bool {
-	return t.Kind() == reflect.Pointer && t.Implements(reflect.TypeFor[zeroer]())
-}
-
-// isOmittedPointer reports whether JSON leaves out a field that is not nil, because it asks the method IsZero.
-func isOmittedPointer(field reflect.StructField, v reflect.Value) bool {
-	return isPointerWithIsZero(field.Type) && !v.IsNil() && v.CanInterface() &&
-		strings.Contains(field.Tag.Get("json"), ",omitzero") && v.Interface().(zeroer).IsZero()
-}
-
-func findChangeInEntries(v reflect.Value) (path, fault string) {
-	for key, value := range v.Seq2() {
-		if _, fault := findChange(key); fault != "" {
-			return fmt.Sprintf("[%.50q]", fmt.Sprint(key)), "has a key that " + fault
-		}
-		if path, fault := findChange(value); fault != "" {
-			return fmt.Sprintf("[%.50q]%s", fmt.Sprint(key), path), fault
-		}
-	}
-	return "", ""
 }
 
 // readJSON reads JSON of another program, as a message is read.

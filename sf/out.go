@@ -49,12 +49,12 @@ func (out *Out[T]) bind(f *function, declared reflect.StructField) {
 	case isProto(reflect.PointerTo(t)):
 		f.refuse("%s writes a Protobuf message: write *%s", name, t)
 	case t.Kind() == reflect.Interface:
-		f.checkJSON(t, ofOutside)
+		f.checkJSON(t, ofOutput)
 		c.encode = byTypeOfValue(c, hasSchema)
 	case t.Kind() == reflect.Pointer: // A nil one must be refused.
-		f.checkJSON(t, ofOutside)
+		f.checkJSON(t, ofOutput)
 	default:
-		f.checkJSON(t, ofOutside)
+		f.checkJSON(t, ofOutput)
 		o.plain = c.plain
 	}
 	o.encode = func(value T) ([]byte, error) {

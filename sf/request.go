@@ -11,6 +11,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/unread"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
@@ -95,6 +96,9 @@ func (request *Request[T]) bind(f *function, declared reflect.StructField) {
 	f.checkTags(declared, "service", "path", "method", "answer")
 	t, name, service, answer := reflect.TypeFor[T](), f.nameOf(declared.Name), f.tag(declared, "service"), declared.Tag.Get("answer")
 	c := serviceCall{f.builder.qualified(service), typeName(f.builder.Name, t), declared.Tag.Get("path"), declared.Tag.Get("method"), answer != "false", jsonCodec(t)}
+	if c.wantsAnswer { // The value comes back in the Response.
+		c.codec = ownJSONCodec(t)
+	}
 	f.shareSentKeys()
 	request.call, f.builder.used[c.service] = &bound[serviceCall]{f, c}, true
 	switch {
@@ -118,7 +122,7 @@ func (request *Request[T]) bind(f *function, declared reflect.StructField) {
 	if c.wantsAnswer {
 		Response[T]{}.acceptIn(f, name+", which lacks the tag `answer:\"false\"`,")
 	} else if !isProto(t) {
-		f.checkJSON(t, ofOutside)
+		f.checkJSON(t, ofOutput)
 	}
 }
 
@@ -136,7 +140,7 @@ func (Response[T]) acceptIn(f *function, sender string) {
 	call := callOf[Response[T]](f, h)
 	f.responses[typeName(f.builder.Name, reflect.TypeFor[T]())] = func(ctx *Context, a Answer, tag requestTag) error {
 		response := Response[T]{Key: tag.Key, Status: a.Status, Error: a.Error, Headers: a.Headers, Body: slices.Concat([]byte(a.JSON), []byte(a.Text), a.Bytes)}
-		if err := json.Unmarshal(tag.Request, &response.Request); err != nil {
+		if err := unread.Unmarshal(tag.Request, &response.Request); err != nil {
 			return ctx.fail(fmt.Errorf("read the request that has come back to %s: %w", h.name, err))
 		}
 		return call(ctx, response)

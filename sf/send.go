@@ -3,7 +3,6 @@ package sf
 import (
 	"cmp"
 	"reflect"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -77,6 +76,9 @@ func connect[S, M any](f *function, declared reflect.StructField, tags ...string
 		tags, w.receiver = append(tags, "function"), statefun.TypeName(declared.Tag.Get("function"))
 		w.message = writeType[M](f.builder.Name)
 		f.checkMessage(reflect.TypeFor[M]())
+		if t := reflect.TypeFor[M](); isJSON(t) && builtIn[t] == nil {
+			f.checkJSON(t, ofOutput)
+		}
 		if namespace, _, err := w.receiver.Split(); err != nil || namespace == f.builder.Name {
 			f.refuse("%s needs a tag with a function of another namespace, such as `function:\"bank/card\"`", name)
 		}
@@ -165,9 +167,6 @@ func newTimer[M any](f *function, declared reflect.StructField, w way[M]) *bound
 	}
 	if f.timers == nil {
 		f.timers = map[string]string{}
-	}
-	if i := slices.IndexFunc(f.builder.functions, func(g *function) bool { return g.Name == w.receiver }); i >= 0 {
-		f.builder.functions[i].watchTimerKeys(reflect.TypeFor[M]())
 	}
 	f.timers[name], f.UseOfTime = field, cmp.Or(f.UseOfTime, "a timer")
 	return &bound[timer[M]]{f, timer[M]{way: w, field: field, token: string(f.Name) + "/" + name, uses: &timerUses{}, isFromClock: isFromClock}}

@@ -1,12 +1,12 @@
 package sf
 
-import "reflect"
+import (
+	"reflect"
 
-// holds reports whether JSON writes a part of the type that isWanted.
-func holds(t reflect.Type, isWanted func(reflect.Type) bool) (found bool) {
-	eachPart(t, map[reflect.Type]bool{}, func(part reflect.Type) { found = found || isWanted(part) })
-	return found
-}
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/jsontype"
+)
+
+var holds = jsontype.Holds
 
 // eachStruct visits the structs that JSON writes of a value. The value must have been decoded or
 // encoded, which shows that it has no cycle.
@@ -29,7 +29,7 @@ func eachStruct(v reflect.Value, visit func(reflect.Value)) {
 			return
 		}
 		for field, value := range v.Fields() {
-			if isInJSON(field) {
+			if jsontype.IsWritten(field) {
 				eachStruct(value, visit)
 			}
 		}

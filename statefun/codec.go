@@ -13,6 +13,8 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/plainjson"
 	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/lenient"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/readback"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/unread"
 	"github.com/statefun-kafka/statefun-kafka/statefun/internal/declared"
 )
 
@@ -43,10 +45,15 @@ func NewType[T any](name TypeName, codec Codec[T]) Type[T] {
 // "1200" and 1200.0 for an integer, "NaN" for a float, a date for a [time.Time], "1.5s" for a [time.Duration]. A number that would have
 // to be rounded makes the message invalid. In a value of type any, such a number is a [json.Number]. The page docs/reference/json.md has all rules.
 //
-// A [Handler] refuses a state with a field that JSON would lose, such as an unexported one without `json:"-"`. In a message, it warns.
+// A [Handler] refuses a state with a field that JSON would lose, such as an unexported one without `json:"-"`. In a message, such a
+// field fails the call that would lose a value. So does a stored value that no field takes, and a state that would come back changed.
 func JSON[T any](name TypeName) Type[T] {
 	declared.JSON(string(name), reflect.TypeFor[T]())
-	return NewType[T](name, jsonCodec[T]{plain: plainjson.Of(reflect.TypeFor[T]())})
+	c := jsonCodec[T]{guard: readback.Of(reflect.TypeFor[T]())}
+	if c.guard.Unreadable == "" { // The plain way would pass an unexported field in silence.
+		c.plain = plainjson.Of(reflect.TypeFor[T]())
+	}
+	return NewType[T](name, c)
 }
 
 // Protobuf makes the type of a protobuf message, under the name that the SDKs of all languages give it:
@@ -111,7 +118,10 @@ func (t Type[T]) from(m Message, reader lenient.Reader) (value T, err error) {
 	}
 	if isJSON {
 		reader.Logger, reader.NeedsFields = m.logger, messages.needsFields
-		value, err = messages.decodeMessage(m.value, reader)
+		value, err = messages.decodeMessage(m, reader)
+		if isLost(err) {
+			return value, fmt.Errorf("read a message %s: %w", t.name, err)
+		}
 	} else {
 		value, err = t.codec.Decode(m.value)
 	}
@@ -172,7 +182,18 @@ func (t Type[T]) zero() T {
 
 type jsonCodec[T any] struct {
 	plain       *plainjson.Type // nil unless T is plain
+	guard       *readback.Guard
 	needsFields bool
+	isOwn       bool // The program reads what it has written, as in a state.
+}
+
+// asOwn sets isOwn of a type of JSON.
+func (t Type[T]) asOwn(isOwn bool) Type[T] {
+	if c, is := t.codec.(jsonCodec[T]); is {
+		c.isOwn = isOwn
+		t.codec = c
+	}
+	return t
 }
 
 // Append writes value as JSON.
@@ -183,9 +204,24 @@ func (c jsonCodec[T]) Append(dst []byte, value T) ([]byte, error) {
 	}
 	var err error
 	if !isPlain {
-		text, err = json.Marshal(value)
+		text, err = c.marshal(value)
 	}
 	return append(dst, text...), err
+}
+
+func (c jsonCodec[T]) marshal(value T) ([]byte, error) {
+	text, err := json.Marshal(value)
+	v := reflect.ValueOf(&value).Elem()
+	if c.isOwn {
+		err = c.guard.CheckWritten(v, text, err)
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case c.isOwn:
+		return text, c.guard.CheckHalves(v, text)
+	}
+	return text, c.guard.CheckLosses(v, text)
 }
 
 // Decode reads JSON, which must be one value.
@@ -195,25 +231,53 @@ func (c jsonCodec[T]) Decode(src []byte) (T, error) {
 		return plain, nil
 	}
 	var value T
+	if c.isOwn {
+		err := unread.Unmarshal(src, &value)
+		return value, err
+	}
 	err := json.Unmarshal(src, &value)
 	plainjson.DropLocalZones(src, &value)
 	return value, err
 }
 
-// decodeMessage reads JSON that another program may have written.
-func (jsonCodec[T]) decodeMessage(src []byte, reader lenient.Reader) (value T, err error) {
-	fault := reader.Unmarshal(src, &value)
+// decodeMessage returns an *unread.LostError if a value would be lost that was meant for a field.
+func (c jsonCodec[T]) decodeMessage(m Message, reader lenient.Reader) (value T, err error) {
+	read := func(src []byte, into any) error { return readMessage(reader, src, into) }
+	if c.isOwn {
+		err = unread.UnmarshalWith(read, m.value, &value)
+		if isLost(err) && m.Origin().Topic != "" { // A record that was passed on has the keys of its producer.
+			err = nil
+		}
+		return value, err
+	}
+	if err := read(m.value, &value); err != nil || c.guard.Unreadable == "" {
+		return value, err
+	}
+	if err := unread.Check(m.value, &value, read); err != nil {
+		return value, fmt.Errorf("%s. Otherwise %w", c.guard.Unreadable, err)
+	}
+	return value, nil
+}
+
+func isLost(err error) bool {
+	_, is := errors.AsType[*unread.LostError](err)
+	return is
+}
+
+// readMessage reads JSON that another program may have written.
+func readMessage(reader lenient.Reader, src []byte, into any) error {
+	fault := reader.Unmarshal(src, into)
 	if fault == nil {
-		return value, nil
+		return nil
 	}
 	if isPassing(fault.Err) {
-		return value, fault.Err
+		return fault.Err
 	}
 	invalid := &InvalidMessageError{Field: fault.Path(), Err: fault.Err}
 	if own := asInvalid(fault.Err); own != nil { // of an UnmarshalJSON method, which knows only the path below its value
 		invalid.Field, invalid.Err = strings.Trim(invalid.Field+"."+own.Field, "."), own.Err
 	}
-	return value, invalid
+	return invalid
 }
 
 type protobufCodec[T proto.Message] struct{}

@@ -45,8 +45,9 @@ func (f *Function) check() error {
 		if err := spec.check(); err != nil {
 			faults = append(faults, err)
 		}
-		if _, isWindow := s.(windowMark); !isWindow {
-			faults = append(faults, spec.losses())
+		faults = append(faults, spec.losses())
+		if mark, is := s.(windowMark); is {
+			faults = append(faults, (&stateSpec{name: spec.name, json: reflect.PointerTo(mark.value)}).losses())
 		}
 		again := func(other State) bool { return !isNilState(other) && other.spec().name == spec.name }
 		if slices.IndexFunc(f.States, again) < i {

@@ -111,6 +111,17 @@ func NeedFields[T any](t Type[T]) Type[T] {
 	return t
 }
 
+// RefuseStrayKeys returns a type for the application's own messages. It fails the call at a value that no
+// field takes, as after a json tag was renamed while the message waited.
+//
+// It is for package sf; may change.
+func RefuseStrayKeys[T any](t Type[T]) Type[T] { return t.asOwn(true) }
+
+// MessageIDOf is Context.MessageID that fails no call, and is empty for a message without an id.
+//
+// It is for package sf; may change.
+func MessageIDOf(ctx *Context) string { return ctx.identity().id }
+
 // A stepsMark tells a Handler of the steps of a workflow, in the way of a batchMark.
 type stepsMark struct {
 	State

@@ -62,7 +62,8 @@ func MapOf[V any](name string, t Type[V], expiration ...Expiration) *MapSpec[str
 // further field one more. Times are read back in UTC.
 func MapBy[K comparable, V any](name string, t Type[V], expiration ...Expiration) *MapSpec[K, V] {
 	keys, fault := keytype.Of[K]()
-	s := ValueOf(name, t, expiration...).state
+	value := ValueOf(name, t, expiration...)
+	s := value.state
 	if s.expiration.mode == protocol.ExpireAfterInvoke {
 		fault = errors.Join(fault, errors.New("a map cannot expire after a call, which would write all its entries: use ExpireAfterWrite"))
 	}
@@ -70,14 +71,14 @@ func MapBy[K comparable, V any](name string, t Type[V], expiration ...Expiration
 	s.typename = TypeName(declared)
 	s.asMap = &mapDetails{viewType: mapstate.ViewTypeOf(declared), changesType: mapstate.ChangesTypeOf(declared),
 		fault: errors.Join(fault, checkStateType(t.name))}
-	return &MapSpec[K, V]{state: s, keys: keys, typ: t}
+	return &MapSpec[K, V]{state: s, keys: keys, typ: value.typ}
 }
 
 // Name is the state's name.
 func (m *MapSpec[K, V]) Name() string { return m.state.name }
 
 // Type is the type of the values.
-func (m *MapSpec[K, V]) Type() Type[V] { return m.typ }
+func (m *MapSpec[K, V]) Type() Type[V] { return m.typ.asOwn(false) }
 
 func (m *MapSpec[K, V]) spec() *stateSpec { return &m.state }
 

@@ -25,7 +25,7 @@ func TestAWrongTypeOfMessagesIsNamedAtTheStart(t *testing.T) {
 	func() { statefun.JSON[view](name) }() // It stands for another package.
 	statefun.Text("Order")
 	f := statefun.Function{Type: "t/f", Invoke: func(*statefun.Context, statefun.Message) error {
-		statefun.JSON[lowerCase](name + "Late")
+		statefun.Text("Late")
 		return nil
 	}}
 	h := statefuntest.New(log, f)
@@ -33,5 +33,5 @@ func TestAWrongTypeOfMessagesIsNamedAtTheStart(t *testing.T) {
 	for range 3 {
 		h.Send(f.Type.At("a"), statefun.Bool.Of(true))
 	}
-	mustContain(t, log.text, "JSON loses the field cents")
+	mustContain(t, log.text, `"Late" is not of the form`)
 }

@@ -44,8 +44,10 @@ func Value[T Simple](name string, expiration ...Expiration) *ValueSpec[T] {
 // later means another name for the state.
 func ValueOf[T any](name string, t Type[T], expiration ...Expiration) *ValueSpec[T] {
 	v := &ValueSpec[T]{typ: t, state: stateSpec{name: name, typename: t.name, noCodec: t.codec == nil}}
-	if _, is := t.codec.(jsonCodec[T]); is {
-		v.state.json = reflect.TypeFor[T]()
+	switch any(t.codec).(type) {
+	case jsonCodec[windowEntry], jsonCodec[[]windowEntry]: // They are of this package, and a window checks its value.
+	case jsonCodec[T]:
+		v.typ, v.state.json = t.asOwn(true), reflect.TypeFor[T]()
 	}
 	v.state.expirations = len(expiration)
 	if len(expiration) > 0 {
@@ -58,7 +60,7 @@ func ValueOf[T any](name string, t Type[T], expiration ...Expiration) *ValueSpec
 func (v *ValueSpec[T]) Name() string { return v.state.name }
 
 // Type is the type of the value.
-func (v *ValueSpec[T]) Type() Type[T] { return v.typ }
+func (v *ValueSpec[T]) Type() Type[T] { return v.typ.asOwn(false) }
 
 // Get is the value of the instance that ctx is for; one that was never set, or has expired, reads as the zero value, and
 // as an empty message if it is a protobuf message.

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"reflect"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -14,8 +13,8 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/statefun/internal/declared"
 )
 
-// This file warns of mistakes with which a program runs, but gives wrong results. They are no
-// errors, because a program that has such a mistake may never reach it.
+// This file names at the start the mistakes that would fail a later call, or have no effect. They are
+// no errors, because a program that has such a mistake may never reach it.
 
 // WarnTo makes a handler give its warnings to a function, and not to its log. It gives those of the
 // start at once.
@@ -96,11 +95,7 @@ func (f *Function) warnings() (found []warning) {
 		found = append(found, warning{f.Type, "a * is a wildcard only if it is the whole name, so no other type is served: write namespace/*"})
 	}
 	for _, s := range f.States {
-		texts := s.spec().warnings()
-		if mark, is := s.(windowMark); is {
-			texts = jsontype.OfState(reflect.PointerTo(mark.value))
-		}
-		for _, text := range texts {
+		for _, text := range s.spec().warnings() {
 			found = append(found, warning{f.Type, text})
 		}
 	}

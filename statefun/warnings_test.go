@@ -76,11 +76,13 @@ func TestAStateThatWouldLoseAFieldIsRefused(t *testing.T) {
 		_, err := statefun.NewHandler(statefun.Function{Type: "t/f", Invoke: nothing, States: []statefun.State{s}})
 		mustContain(t, fmt.Sprint(err), want)
 	}
+	_, err := statefun.NewHandler(tipWindows(func(*map[float64]int, hourlyTips) error { return nil }))
+	mustContain(t, fmt.Sprint(err), "which has keys of the type float64")
 	undeclared := handler(t, func(ctx *statefun.Context, _ statefun.Message) error {
 		state.Set(ctx, lowerCase{cents: 5})
 		return nil
 	})
-	_, err := undeclared.Invoke(t.Context(), oneMessage(t))
+	_, err = undeclared.Invoke(t.Context(), oneMessage(t))
 	mustContain(t, fmt.Sprint(err), want)
 }
 
@@ -103,9 +105,6 @@ func TestAWrongDeclarationIsNamedAtTheStart(t *testing.T) {
 		return statefun.Function{Type: "t/f", States: []statefun.State{s}, Invoke: nothing}
 	}
 	for want, declare := range map[string]func() statefun.Function{
-		"which has keys of the type float64": func() statefun.Function {
-			return tipWindows(func(*map[float64]int, hourlyTips) error { return nil })
-		},
 		"WithPrefetch of the map m has no function": func() statefun.Function { return with(statefun.MapOf("m", statefun.Int64).WithPrefetch(nil)) },
 		"a * is a wildcard only if":                 func() statefun.Function { return statefun.Function{Type: "t/order-*", Invoke: nothing} },
 		"ByType has no cases":                       func() statefun.Function { return byType() },

@@ -243,20 +243,7 @@ func TestWhatJSONChangesDoesNotMakeAWindowDependOnItsBatches(t *testing.T) {
 }
 
 func TestATypeThatJSONReadsOtherwiseDoesNotMakeAWindowDependOnItsBatches(t *testing.T) {
-	type (
-		left    struct{ N int }
-		right   struct{ N int }
-		clashes struct {
-			left
-			right
-			Sum int
-		}
-	)
 	t.Run("a method for reading", batchesChangeNothing(false, func(v *halvedOnReading, e edit) { *v += halvedOnReading(e.N) }))
-	t.Run("two fields with one key", batchesChangeNothing(false, func(v *clashes, e edit) {
-		v.left.N += e.N
-		v.Sum += v.left.N
-	}))
 	t.Run("a pointer to nil", batchesChangeNothing(false, func(v **[]int, e edit) {
 		if *v == nil {
 			*v = new([]int)

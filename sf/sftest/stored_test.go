@@ -3,6 +3,9 @@ package sftest_test
 import (
 	"encoding/json"
 	"fmt"
+	"math/big"
+	"net/mail"
+	"net/url"
 	"testing"
 	"time"
 	_ "time/tzdata"
@@ -76,6 +79,70 @@ func TestAStoredValueThatNoFieldTakesFailsTheCall(t *testing.T) {
 			wantFailure(t, try(`{"net_cents":500}`, vaultOf[renamedSum]()), "")
 		})
 	}
+}
+
+// A Payer sends a sum that is still on its way when the next code is deployed.
+type Payer[S any] struct {
+	Charge sf.Request[S] `service:"bank"`
+}
+
+func (p *Payer[S]) Pay(ctx *sf.Context, text string) error {
+	var sum S
+	err := json.Unmarshal([]byte(text), &sum)
+	p.Charge.Send(ctx, sum)
+	return err
+}
+
+func (*Payer[S]) Paid(*sf.Context, sf.Response[S]) error { return nil }
+
+func payerOf[S any]() *sf.App {
+	return sf.New("shop", sf.Service{Name: "bank", URL: "${BANK_URL}"}, sf.Func("payer", Payer[S]{}, sf.From[string]{}))
+}
+
+func TestTheRequestInAResponseIsTheOneThatWasSent(t *testing.T) {
+	try := func(next *sf.App) []string {
+		return failuresOf(payerOf[netSum](), func(k *sftest.Kit) {
+			k.Send("payer", "a", `{"net_cents":500}`)
+			k.Deploy(next)
+			k.Requests("bank")[0].Respond(200, nil)
+		})
+	}
+	wantFailure(t, try(payerOf[netSum]()), "")
+	wantFailure(t, try(payerOf[renamedSum]()), `takes the stored key "net_cents"`)
+	wantFailure(t, failuresOf(payerOf[Wrapped[Euros]](), func(k *sftest.Kit) { k.Send("payer", "a", `{"value":12.30}`) }), "Euros the method MarshalJSON")
+}
+
+// A Delayer keeps its message in a timer for another function.
+type Delayer[R, S any] struct {
+	Later sf.TimerTo[R, S] `timer:"later"`
+}
+
+func (r *Delayer[R, S]) Take(ctx *sf.Context, sum S) error {
+	r.Later.After(ctx, "a", time.Hour, sum)
+	return nil
+}
+
+func TestAWaitingMessageIsCheckedWithoutTheFieldThatHasSentIt(t *testing.T) {
+	before := sf.New("shop", sf.Options{BacklogOrder: sf.ByArrival},
+		sf.Func("relay", Delayer[Takes[netSum], netSum]{}, sf.In[netSum]{Topic: "sums"}), sf.Func("takes", Takes[netSum]{}))
+	wantFailure(t, failuresOf(before, func(k *sftest.Kit) {
+		k.Produce("sums", "a", `{"net_cents":500,"of_the_producer":1}`)
+		k.Deploy(sf.New("shop", sf.Func("takes", Takes[renamedSum]{}, sf.From[renamedSum]{})))
+		k.Advance(time.Hour)
+	}), "STATEFUN_REMOVED_KEYS=net_cents")
+}
+
+type Announcer[V any] struct {
+	Out sf.Out[V] `topic:"out"`
+}
+
+func (*Announcer[V]) Take(*sf.Context, Order) error { return nil }
+
+func TestAStructOfALibraryIsStoredOrAWayIsNamed(t *testing.T) {
+	expectKept(t, mail.Address{Name: "Ada"}, "")
+	wantFailure(t, []string{fmt.Sprint(keeping[*url.URL]().Check())}, "declare your own")
+	app := sf.New("shop", sf.Func("f", Announcer[map[string]big.Int]{}, sf.From[Order]{}))
+	wantFailure(t, []string{fmt.Sprint(app.Check())}, "use the pointer")
 }
 
 type Stay struct {

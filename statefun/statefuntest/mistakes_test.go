@@ -20,10 +20,9 @@ func (l *loggingTest) Failed() bool                    { return l.fails }
 func (l *loggingTest) Logf(format string, args ...any) { l.log += fmt.Sprintf(format, args...) }
 
 func TestAFailedTestShowsAWarningThatAnEarlierTestHasGot(t *testing.T) {
-	type hidden struct{ cents int }
-	message := statefun.JSON[hidden]("t/Hidden")
+	statefun.Text("Hidden")
 	f := statefun.Function{Type: "t/f", Invoke: func(*statefun.Context, statefun.Message) error { return nil }}
-	statefuntest.New(t, f).Send(f.Type.At("a"), message.Of(hidden{cents: 5}))
+	statefuntest.New(t, f).Send(f.Type.At("a"), statefun.Bool.Of(true))
 	for fails, want := range map[bool]int{false: 0, true: 1} {
 		later := &loggingTest{fails: fails}
 		t.Run(fmt.Sprint("fails=", fails), func(t *testing.T) {
@@ -31,7 +30,7 @@ func TestAFailedTestShowsAWarningThatAnEarlierTestHasGot(t *testing.T) {
 			statefuntest.New(later, f)
 			statefuntest.New(later, f)
 		})
-		if got := strings.Count(later.log, "JSON loses the field cents of statefuntest_test.hidden"); got != want {
+		if got := strings.Count(later.log, `"Hidden" is not of the form`); got != want {
 			t.Errorf("with fails=%v, the warning is shown %d times, want %d: %s", fails, got, want, later.log)
 		}
 	}

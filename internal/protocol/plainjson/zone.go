@@ -53,7 +53,8 @@ func dropLocalZonesOfStruct(v reflect.Value) {
 		return
 	}
 	for i := range v.NumField() {
-		if field := v.Field(i); field.CanSet() || field.Kind() == reflect.Struct { // An embedded struct need not be exported.
+		// An embedded struct need not be exported. In a field that JSON leaves out, a method may have made a cycle.
+		if field := v.Field(i); (field.CanSet() || field.Kind() == reflect.Struct) && v.Type().Field(i).Tag.Get("json") != "-" {
 			dropLocalZones(field)
 		}
 	}

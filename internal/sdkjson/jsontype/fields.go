@@ -67,7 +67,8 @@ func (c *checker) checkUnexported(t reflect.Type, outer []reflect.Type) {
 				c.checkUnexported(base, append(outer, t))
 			}
 		case !f.IsExported():
-			c.add("JSON loses %s, which is not exported: begin its name with a capital letter, %s", nameOf(f, t), leaveOut)
+			c.add("JSON loses %s, which is not exported: begin its name with a capital letter, %s. If the struct is of a library, declare your own",
+				nameOf(f, t), leaveOut)
 		}
 	}
 }

@@ -11,19 +11,23 @@ import (
 
 // OfMessage returns a sentence for each problem of a type. The program may only send the type, or
 // only receive it, so what works in one direction is no problem.
-func OfMessage(t reflect.Type) []string { return problemsOf(t, false) }
+func OfMessage(t reflect.Type) []string { return problemsOf(t, checker{}) }
+
+// OfOutput is OfMessage for a type whose values are written.
+func OfOutput(t reflect.Type) []string { return problemsOf(t, checker{written: true}) }
 
 // OfState is OfMessage for a type whose values are written and read again.
-func OfState(t reflect.Type) []string { return problemsOf(t, true) }
+func OfState(t reflect.Type) []string { return problemsOf(t, checker{stored: true}) }
 
-func problemsOf(t reflect.Type, stored bool) []string {
-	c := checker{stored: stored, seen: map[visit]bool{}}
+func problemsOf(t reflect.Type, c checker) []string {
+	c.seen = map[visit]bool{}
 	c.check(t, place{name: "a value of " + t.String()})
 	return c.problems
 }
 
 type checker struct {
 	stored   bool
+	written  bool
 	seen     map[visit]bool
 	problems []string
 }
@@ -102,9 +106,9 @@ func (c *checker) checkMethods(t reflect.Type, at place) (done bool) {
 	switch embedded := inheritedFrom(t); {
 	case embedded != nil:
 		c.add("JSON keeps only the embedded %s of %s, whose encoding the struct inherits: give that field a name", embedded, t)
-	case !c.stored || writes(written) && reads(t):
-	case reads(t) && writes(reflect.PointerTo(t)):
+	case (c.stored || c.written) && reads(t) && !writes(written) && writes(reflect.PointerTo(t)):
 		c.add("JSON cannot write %s, because only *%s has the method for that: use the pointer", at.name, t)
+	case !c.stored || writes(written) && reads(t):
 	case writesText(written) && !writesJSON(written) && t.Kind() != reflect.String:
 		c.add("JSON cannot read %s, because %s has only MarshalText: add UnmarshalText", at.name, t)
 	default:

@@ -101,7 +101,18 @@ func encode(value any) []byte {
 
 func isZero(text []byte) bool {
 	var value any
-	return json.Unmarshal(text, &value) == nil && withoutZeros(value) == nil
+	return json.Unmarshal(text, &value) == nil && !hasMember(value) && withoutZeros(value) == nil
+}
+
+// hasMember finds an empty object within an object, which is how Go writes the member of a set.
+func hasMember(value any) bool {
+	object, _ := value.(map[string]any)
+	for _, member := range object {
+		if inner, is := member.(map[string]any); is && (len(inner) == 0 || hasMember(inner)) {
+			return true
+		}
+	}
+	return false
 }
 
 // withoutZeros returns nil for what Go writes for a zero value, and an object without such members.
@@ -144,16 +155,16 @@ func Canonical(text []byte) []byte {
 	return encode(withoutZeros(value))
 }
 
-// A LostError names a stored key whose value would be lost.
+// A LostError names the stored keys whose values would be lost.
 type LostError struct {
-	key string
-	of  reflect.Type
+	keys []string
+	of   reflect.Type
 }
 
 // Error says what to do.
 func (e *LostError) Error() string {
 	return fmt.Sprintf("no field of %s takes the stored key %.100q, so its value would be lost: give the field its old json tag, or bring it back. "+
-		"To drop the value, list the key in a method RemovedKeys() []string of its struct, or in %s", e.of, e.key, Variable)
+		"To drop the value, list the key in a method RemovedKeys() []string of its struct, or set %s=%.500s", e.of, e.keys[0], Variable, strings.Join(e.keys, ","))
 }
 
 // Lost returns a *LostError unless each key is zero, or is listed as removed by Variable or by a part of t.
@@ -163,12 +174,26 @@ func (keys Keys) Lost(t reflect.Type) error {
 	}
 	removed := strings.Fields(strings.ReplaceAll(os.Getenv(Variable), ",", " "))
 	removed = appendRemoved(removed, t, map[reflect.Type]bool{})
-	for _, name := range slices.Sorted(maps.Keys(keys)) {
-		if keys[name] && !slices.Contains(removed, name) {
-			return &LostError{name, t}
-		}
+	lost := slices.DeleteFunc(slices.Sorted(maps.Keys(keys)), func(name string) bool { return !keys[name] || slices.Contains(removed, name) })
+	if len(lost) > 0 {
+		return &LostError{lost, t}
 	}
 	return nil
+}
+
+// withEmbedded returns a pointer to a new struct, on which the methods of its embedded pointers can be called.
+func withEmbedded(t reflect.Type, outer ...reflect.Type) reflect.Value {
+	v := reflect.New(t)
+	for field, value := range v.Elem().Fields() {
+		switch inner := field.Type; {
+		case !field.Anonymous || !value.CanSet() || slices.Contains(outer, t):
+		case inner.Kind() == reflect.Struct:
+			value.Set(withEmbedded(inner, append(outer, t)...).Elem())
+		case inner.Kind() == reflect.Pointer && inner.Elem().Kind() == reflect.Struct:
+			value.Set(withEmbedded(inner.Elem(), append(outer, t)...))
+		}
+	}
+	return v
 }
 
 func appendRemoved(removed []string, t reflect.Type, seen map[reflect.Type]bool) []string {
@@ -180,7 +205,7 @@ func appendRemoved(removed []string, t reflect.Type, seen map[reflect.Type]bool)
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
 		return appendRemoved(removed, t.Elem(), seen)
 	case reflect.Struct:
-		if lists, is := reflect.New(t).Interface().(interface{ RemovedKeys() []string }); is {
+		if lists, is := withEmbedded(t).Interface().(interface{ RemovedKeys() []string }); is {
 			removed = append(removed, lists.RemovedKeys()...)
 		}
 		for field := range t.Fields() {

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-
-	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/jsontype"
 )
 
 // A program may declare something for each message, so what is kept has limits.
@@ -79,9 +77,6 @@ func JSON(name string, t reflect.Type) {
 	mu.RUnlock()
 	if skip {
 		return
-	}
-	for _, problem := range jsontype.OfMessage(t) {
-		Warn("%s", problem)
 	}
 	var callers [1]uintptr
 	runtime.Callers(3, callers[:])

@@ -1,4 +1,4 @@
-package sf
+package readback
 
 import (
 	"bytes"
@@ -14,29 +14,22 @@ import (
 // This file checks the types that have a method only to write or only to read their JSON. Many are
 // harmless, such as a reader that also takes other spellings. So only their values can tell.
 
-// ownJSONCodec is jsonCodec for what the application reads back. It refuses a value that would change.
-func ownJSONCodec(t reflect.Type) codec {
-	c := jsonCodec(t)
-	lacks := lacksIn(t, map[reflect.Type]bool{}, false)
-	if lacks == nil {
-		return c
+// HasHalves reports whether CheckHalves can refuse a value.
+func (g *Guard) HasHalves() bool { return g.lacks != nil }
+
+// CheckHalves refuses a value that does not come back from the JSON that it has written.
+func (g *Guard) CheckHalves(v reflect.Value, text []byte) error {
+	if !g.HasHalves() {
+		return nil
 	}
-	encode := c.encode
-	c.encode = func(v reflect.Value) ([]byte, error) {
-		text, err := encode(v)
-		if err != nil {
-			return nil, err
-		}
-		back := reflect.New(v.Type())
-		if err := json.Unmarshal(text, back.Interface()); err != nil {
-			return nil, fmt.Errorf("the value could not be read back (%w): %s", err, strings.Join(lacks, ", or "))
-		}
-		if lack := findLack(v, back.Elem(), ""); lack != "" {
-			return nil, fmt.Errorf("the value would come back as another one: %s", lack)
-		}
-		return text, nil
+	back := reflect.New(v.Type())
+	if err := json.Unmarshal(text, back.Interface()); err != nil {
+		return fmt.Errorf("the value could not be read back (%w): %s", err, strings.Join(g.lacks, ", or "))
 	}
-	return c
+	if lack := findLack(v, back.Elem(), ""); lack != "" {
+		return fmt.Errorf("the value would come back as another one: %s", lack)
+	}
+	return nil
 }
 
 // lacksIn lists the lackOf each type within a type. One with its own encoding may also write its unexported fields.
@@ -53,7 +46,7 @@ func lacksIn(t reflect.Type, seen map[reflect.Type]bool, isHidden bool) (lacks [
 		lacks = append(lacks, lacksIn(t.Elem(), seen, isHidden)...)
 	case reflect.Struct:
 		for field := range t.Fields() {
-			if isHidden || isInJSON(field) {
+			if isHidden || jsontype.IsWritten(field) {
 				lacks = append(lacks, lacksIn(field.Type, seen, isHidden)...)
 			}
 		}
@@ -108,7 +101,7 @@ func findLack(v, back reflect.Value, outer string) string {
 
 // findLackInJSON compares two values by what they write. A type that only writes may hide a difference there.
 func findLackInJSON(v, back reflect.Value, lack string) string {
-	if isSame(v, back) || !jsontype.OnlyWrites(v.Type()) && bytes.Equal(jsonOf(v), jsonOf(back)) {
+	if reflect.DeepEqual(v.Interface(), back.Interface()) || !jsontype.OnlyWrites(v.Type()) && bytes.Equal(jsonOf(v), jsonOf(back)) {
 		return ""
 	}
 	return cmp.Or(append(lacksIn(v.Type(), map[reflect.Type]bool{}, false), lack)...)
@@ -116,7 +109,7 @@ func findLackInJSON(v, back reflect.Value, lack string) string {
 
 func findLackInFields(v, back reflect.Value, lack string) string {
 	for field, value := range v.Fields() {
-		if !isInJSON(field) {
+		if !jsontype.IsWritten(field) {
 			continue
 		}
 		if found := findLack(value, back.Field(field.Index[0]), lack); found != "" {
@@ -135,6 +128,8 @@ func elementAt(collection, key reflect.Value) reflect.Value {
 
 // jsonOf is for the parts of a value that has been written, so it expects no error.
 func jsonOf(v reflect.Value) []byte {
-	text, _ := json.Marshal(addressable(v).Addr().Interface())
+	copied := reflect.New(v.Type()) // MarshalJSON may have a pointer receiver.
+	copied.Elem().Set(v)
+	text, _ := json.Marshal(copied.Interface())
 	return text
 }
