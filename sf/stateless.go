@@ -27,7 +27,7 @@ type Windows[M, V any] struct {
 	Time func(message M) time.Time
 	// Grace is how long after its end a window closes. The default is five seconds.
 	Grace time.Duration
-	// Keep is how long a late message can correct a closed window. The default is a day.
+	// Keep is how long a late message can correct a closed window. By default, closed windows stay.
 	Keep time.Duration
 	// Early asks for results of an open window, so long after a change.
 	Early time.Duration

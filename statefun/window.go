@@ -76,7 +76,6 @@ type Window[V any] struct {
 
 const (
 	defaultGrace = 5 * time.Second
-	defaultKeep  = 24 * time.Hour
 	mostWindows  = 100    // of one message
 	longestDays  = 36_500 // of each duration, so that the sum of two does not overflow
 )
@@ -84,7 +83,7 @@ const (
 // Function returns the function, to be served, embedded or tested like any other. Wrong settings
 // are reported there.
 func (w Windows[M, V]) Function(name TypeName) Function {
-	w.Every, w.Grace, w.Keep = cmp.Or(w.Every, w.Size), cmp.Or(w.Grace, defaultGrace), cmp.Or(w.Keep, defaultKeep)
+	w.Every, w.Grace = cmp.Or(w.Every, w.Size), cmp.Or(w.Grace, defaultGrace)
 	if err := cmp.Or(w.checkDurations(), w.checkCode()); err != nil {
 		return Function{Type: name, States: []State{refusal{recentWindows, err}}, Invoke: func(*Context, Message) error { return err }}
 	}

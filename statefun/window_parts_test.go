@@ -16,6 +16,7 @@ import (
 func TestAWindowKeepsThePartWithWhichItBegan(t *testing.T) {
 	var results []string
 	w := countingFares(nil)
+	w.Keep = 24 * time.Hour
 	w.Result = func(_ *statefun.Context, window statefun.Window[int]) error {
 		data, err := json.Marshal(window)
 		results = append(results, strings.TrimPrefix(string(data), `{"start":"2020-01-01T08:00:00Z","end":"2020-01-01T09:00:00Z",`))
@@ -43,6 +44,18 @@ func TestAWindowKeepsThePartWithWhichItBegan(t *testing.T) {
 		if !slices.Equal(results, []string{step.want}) {
 			t.Errorf("offset %d: got %s, want %s", offset, results, step.want)
 		}
+	}
+}
+
+func TestALateMessageCorrectsAWindowOfAnyAge(t *testing.T) {
+	var results []string
+	h := statefuntest.New(t, countingFares(&results).Function(driverAda.Type))
+	for range 2 {
+		h.Send(driverAda, fareAt(`"2020-01-01T08:30:00Z"`))
+		h.Advance(3000 * 24 * time.Hour)
+	}
+	if want := []string{"8-9: 1 #0", "8-9: 2 #1"}; !slices.Equal(results, want) {
+		t.Errorf("got %q, want %q", results, want)
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 // A window is in one of three states, which the Python SDK reads and writes too. The newest open
 // windows are a plain state, which comes with each call, so most messages need no further request.
 // The other open windows are in a map, because old data can open any number of them. Neither state
-// expires, so no wait loses a result. Closed windows are in a map that expires.
+// expires, so no wait loses a result. Closed windows are in a map that expires with Windows.Keep.
 var (
 	windowEntryType = JSON[windowEntry](windowtimer.EntryType)
 	recentWindows   = ValueOf(windowtimer.RecentState, JSON[[]windowEntry](windowtimer.RecentType))
@@ -53,8 +53,12 @@ type windowStore struct {
 }
 
 func newWindowStore(keep time.Duration, overlap int, keysOf func(*Context, Message) []windowKey) *windowStore {
+	var expiration []Expiration
+	if keep != 0 {
+		expiration = append(expiration, ExpireAfterWrite(keep))
+	}
 	return &windowStore{
-		closed:     MapBy[windowKey]("closed_windows", windowEntryType, ExpireAfterWrite(keep)),
+		closed:     MapBy[windowKey]("closed_windows", windowEntryType, expiration...),
 		mostRecent: overlap + spareWindows,
 		prefetch:   openWindows.WithPrefetch(func(ctx *Context, m Message) ([]windowKey, []Range) { return keysOf(ctx, m), nil }),
 	}

@@ -113,6 +113,7 @@ func TestWindowsNeverTakeTheClockForATimestamp(t *testing.T) {
 func TestStoredWindowsKeepTheirBoundsAndBeginAnewAfterKeep(t *testing.T) {
 	var results []string
 	w := countingFares(&results)
+	w.Keep = 24 * time.Hour
 	deployed := w.Function(driverAda.Type)
 	h := statefuntest.New(t, statefun.Function{Type: deployed.Type, States: deployed.States,
 		Invoke: func(ctx *statefun.Context, m statefun.Message) error { return deployed.Invoke(ctx, m) }})

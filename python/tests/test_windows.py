@@ -96,7 +96,10 @@ def test_old_records_get_the_rest_of_their_window_and_late_ones_correct_it():
     kit.send(DRIVER, "ada", Fare(OLD))
     assert results(kit, HOUR + 5 * SECOND + DAY) == [("22:00", "23:00", 3, 1, True)]
     kit.send(DRIVER, "ada", Fare(OLD))
-    assert results(kit, DAY) == [("22:00", "23:00", 1, 0, True)]
+    assert results(kit, DAY) == [("22:00", "23:00", 4, 2, True)]
+    kit.advance(3000 * DAY)
+    kit.send(DRIVER, "ada", Fare(OLD))
+    assert results(kit, DAY) == [("22:00", "23:00", 5, 3, True)]
 
 
 def test_the_timestamp_is_the_default_time_and_an_open_window_never_expires():
@@ -140,9 +143,9 @@ def test_the_parts_of_a_window_have_each_record_once(keep):
 
 
 def test_a_window_keeps_the_part_with_which_it_began():
-    kit, seen = TestKit(taxi()), []
+    kit, seen = TestKit(taxi(keep=DAY)), []
     for parts, hours in [(False, 2), (True, 48), (True, 2), (True, 2), (False, 48), (True, 2)]:
-        kit.deploy(taxi(parts=parts, then=lambda ctx, window: seen.append((window.value.cents, getattr(window, "part", None)))))
+        kit.deploy(taxi(keep=DAY, parts=parts, then=lambda ctx, window: seen.append((window.value.cents, getattr(window, "part", None)))))
         kit.produce("fares", Fare(OLD), key="ada")
         kit.advance(hours * HOUR)
     second, third = seen[2][1], seen[5][1]

@@ -15,10 +15,10 @@ _FIRST_DATE = (datetime.min.replace(tzinfo=UTC) - EPOCH) // MILLISECOND
 
 
 class Settings:
-    """All durations are in milliseconds. Without early results, early is 0."""
+    """All durations are in milliseconds. Without early results, early is 0. If closed windows stay, keep is None."""
 
     def __init__(
-        self, size: timedelta, every: timedelta | None, grace: timedelta, keep: timedelta, early: timedelta | None, parts: bool
+        self, size: timedelta, every: timedelta | None, grace: timedelta, keep: timedelta | None, early: timedelta | None, parts: bool
     ) -> None:
         if not isinstance(parts, bool):
             raise TypeError(f"parts={parts!r} is no bool: write parts=True, or leave it out")
@@ -26,7 +26,7 @@ class Settings:
         self.size = _milliseconds("size", size, least=1)
         self.every = self.size if every is None else _milliseconds("every", every, least=1)
         self.grace = _milliseconds("grace", grace, least=0)
-        self.keep = _milliseconds("keep", keep, least=0)
+        self.keep = None if keep is None else _milliseconds("keep", keep, least=0)
         self.early = 0 if early is None else _milliseconds("early", early, least=1)
         self.overlap = -(-self.size // self.every)
         """In how many windows a message is at most."""

@@ -64,19 +64,16 @@ def write_timer(timer: Timer) -> bytes:
     return _TIMER + protobuf.field(b"\x1a", to_json(timer))
 
 
-def layout_of(namespace: str, keep: int) -> Layout:
+def layout_of(namespace: str, keep: int | None) -> Layout:
     """A window is in one of three states.
 
     The newest open windows are a plain state, which comes with each call, so most messages need no further request. The other open
     windows are in a map, because old data can open any number of them. Neither state expires, so no wait loses a result.
     """
+    expiry = None if keep is None else max(keep, 1) * MILLISECOND
     fields = [
         ("recent_windows", Annotated[list[Entry], State(type=_ENTRIES)], field(default_factory=list)),
         ("open_windows", Annotated[Map[Bounds, Entry], State(type=_ENTRY)], field(default_factory=Map)),
-        (
-            "closed_windows",
-            Annotated[Map[Bounds, Entry], State(type=_ENTRY, expire_after_write=max(keep, 1) * MILLISECOND)],
-            field(default_factory=Map),
-        ),
+        ("closed_windows", Annotated[Map[Bounds, Entry], State(type=_ENTRY, expire_after_write=expiry)], field(default_factory=Map)),
     ]
     return Layout(make_dataclass("Windows", fields), namespace)
