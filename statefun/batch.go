@@ -34,7 +34,7 @@ type Batches[T any] struct {
 	// Its Context has no message. After an error the partition waits, and the worker halves the batch
 	// to find the record. An [InvalidMessageError] makes that record an invalid one.
 	//
-	// The answers to its requests are dropped, and the failed ones logged. Replies are dropped too.
+	// Its requests get no answers, and failed ones become dead letters. Replies are dropped.
 	Handle func(ctx *Context, records []Record[T]) error
 }
 
@@ -168,7 +168,7 @@ func (c *call) dropsReplyToBatch(sender protocol.TypeName) bool {
 	return true
 }
 
-// dropsAnswerToBatch reports whether a message is the answer of a service, for the same reason.
+// dropsAnswerToBatch reports whether a message answers a stored request of 0.9.0, for the same reason.
 func (c *call) dropsAnswerToBatch(m Message) bool {
 	if !AnswerType.Is(m) || m.Origin().Topic != "" {
 		return false

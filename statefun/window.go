@@ -40,7 +40,7 @@ type Windows[M, V any] struct {
 	// Grace is how long after its end a window closes. With 0, it is five seconds.
 	Grace time.Duration
 	// Keep is how long a late message can correct a closed window. Afterwards the window is deleted,
-	// and a late message begins it anew. With 0, it is a day.
+	// and a late message begins it anew. With 0, closed windows stay.
 	Keep time.Duration
 	// Early asks for results of an open window: so long after a change, and so at most once in that
 	// time. With 0, there are none.
@@ -48,9 +48,9 @@ type Windows[M, V any] struct {
 	// Add adds a message to the value of a window. It must not change the message, nor keep a part
 	// of the value. Like any function, it may be called again for a message.
 	Add func(value *V, message M) error
-	// Result is called with each result. The answers to its requests are dropped, and the failed ones
-	// logged. The replies of functions of the same [Handler] are dropped too, unless they have the
-	// type Message.
+	// Result is called with each result. Its requests get no answers, and failed ones become dead
+	// letters. The replies of functions of the same [Handler] are dropped. Neither holds for answers
+	// and replies of the type Message.
 	Result func(ctx *Context, window Window[V]) error
 	// Parts gives each new window a [Window.Part], so that a message after Keep replaces no total.
 	// Messages then need a [Context.MessageID].

@@ -66,6 +66,27 @@ func TestAWindowLosesNoOtherMessageOfAFunction(t *testing.T) {
 	}
 }
 
+func TestRequestsOfWindowsAndBatchesAskForNoAnswerSoThatFailedOnesBecomeDeadLetters(t *testing.T) {
+	request := func(ctx *statefun.Context) error {
+		ctx.Egress("taxi/bank", statefun.Encoded(statefun.RequestType.Name(), []byte(`{"json":{"b":"<","a":1}}`)))
+		return nil
+	}
+	w := countingFares(nil)
+	w.Result = func(ctx *statefun.Context, _ statefun.Window[int]) error { return request(ctx) }
+	b := statefun.Batches[string]{Message: statefun.String, Handle: func(ctx *statefun.Context, _ []statefun.Record[string]) error { return request(ctx) }}
+	h := statefuntest.New(t, w.Function(driverAda.Type), b.Function(fareStore.Type))
+	h.Send(driverAda, fareAt(`"2020-01-01T09:30:00Z"`))
+	h.Advance(time.Hour)
+	h.Produce(fareStore.Type, "fares", statefun.String.Of("a"))
+	var got []string
+	for _, m := range h.Egress("taxi/bank") {
+		got = append(got, string(m.Bytes()))
+	}
+	if want := slices.Repeat([]string{`{"answer":false,"json":{"b":"<","a":1}}`}, 2); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestAWindowLogsTheResponsesThatHaveFailed(t *testing.T) {
 	// A response needs none of the window's states.
 	h, err := statefun.NewHandler(statefun.Function{Type: driverAda.Type, Invoke: countingFares(nil).Function(driverAda.Type).Invoke})

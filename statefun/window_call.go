@@ -116,7 +116,7 @@ func (f *windowFunction[M, V]) warnOfWait(ctx *Context, key windowKey, rest time
 // there for those, and as invalid messages they would stop the instance.
 func (f *windowFunction[M, V]) drops(ctx *Context, m Message) bool {
 	caller, present := ctx.Caller()
-	if !present && AnswerType.Is(m) {
+	if !present && AnswerType.Is(m) { // Stored requests of 0.9.0 ask for it.
 		if answer, _ := AnswerType.From(m); answer.Status < 200 || answer.Status > 299 {
 			ctx.call.logger.Warn("a request of a window has failed", "window", ctx.Self().String(), "status", answer.Status, "error", answer.Error)
 		}

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta
+from datetime import timedelta
 from typing import Any
 
 import pytest
@@ -13,7 +13,7 @@ from statefun_kafka.testing import TestKit
 HOUR = timedelta(hours=1)
 
 
-def counting(app: sf.App, name: str, takes: Any, then: Callable[[sf.Context, int], None], time: Any = None) -> None:
+def counting(app: sf.App, name: str, takes: Any, then: Callable[[sf.Context, int], None]) -> None:
     @dataclass
     class Count:
         n: int = 0
@@ -21,7 +21,7 @@ def counting(app: sf.App, name: str, takes: Any, then: Callable[[sf.Context, int
         def add(self, message: takes) -> None:
             self.n += 1
 
-    @app.window(name, size=HOUR, time=time)
+    @app.window(name, size=HOUR)
     def window(ctx: sf.Context, window: sf.Window[Count]) -> None:
         ctx.publish(name, window.value.n)
         then(ctx, window.value.n)
@@ -36,42 +36,39 @@ def visit(kit: TestKit) -> None:
     kit.advance(2 * HOUR)
 
 
-def posting(takes: Any, time: Any = None) -> TestKit:
+def posting(takes: Any) -> TestKit:
     app = sf.App("t")
     store = app.service("store", url="http://store")
-    counting(app, "visits", takes, lambda ctx, n: ctx.request(store, sf.Request(json=n)), time)
+    counting(app, "visits", takes, lambda ctx, n: ctx.request(store, sf.Request(json=n)))
     return TestKit(app)
 
 
-def test_responses_are_dropped_and_the_failed_ones_logged(caplog: pytest.LogCaptureFixture) -> None:
+@pytest.mark.parametrize("takes", [str, sf.Value])
+def test_requests_ask_for_no_answer_so_that_failed_ones_become_dead_letters(takes: Any) -> None:
+    kit = posting(takes)
+    visit(kit)
+    assert [each.request for each in kit.requests("store")] == [sf.Request(json=1, answer=False)]
+
+
+def test_the_answer_to_a_stored_request_stops_no_window(caplog: pytest.LogCaptureFixture) -> None:
     kit = posting(str)
     for answer in sf.Answer(status=204), sf.Answer(status=503, text="secret"), sf.Answer(error="timeout"):
         visit(kit)
-        kit.answer(kit.requests("store")[-1], answer)
+        kit.send("t/visits", "home", answer)
     kit.advance(2 * HOUR)
     assert counts(kit) == [1, 1, 1]
     failed = "a request of the window t/visits for 'home' has failed (repeats are hidden for up to a minute): "
     assert caplog.messages == [failed + "status 503", failed + "timeout"]
 
 
-@pytest.mark.parametrize(("takes", "warnings"), [(str | sf.Answer, 0), (sf.Value | sf.Answer, 0), (sf.Value, 1), (str | sf.Value, 1)])
-def test_a_window_that_takes_responses_adds_them(takes: Any, warnings: int, caplog: pytest.LogCaptureFixture) -> None:
+@pytest.mark.parametrize("takes", [str | sf.Answer, sf.Value | sf.Answer])
+def test_a_window_that_takes_responses_adds_them(takes: Any) -> None:
     kit = posting(takes)
     visit(kit)
     for _ in range(2):
         kit.answer(kit.requests("store")[-1], sf.Answer(status=200))
         kit.advance(2 * HOUR)
     assert counts(kit) == [1, 1, 1]
-    assert caplog.text.count("the window t/visits adds the responses to its own requests") == warnings
-
-
-def test_a_window_that_takes_any_type_drops_a_response_without_a_time() -> None:
-    kit = posting(sf.Value, lambda value: datetime.fromtimestamp(int(value.data), UTC))
-    kit.send("t/visits", "home", sf.Value("t/bytes", b"60"))
-    kit.advance(2 * HOUR)
-    kit.answer(kit.requests("store")[-1], sf.Answer(status=200))
-    kit.advance(2 * HOUR)
-    assert counts(kit) == [1]
 
 
 def replying(reply: Any) -> TestKit:
