@@ -25,10 +25,10 @@ func (s *scanner) giveZone(t *time.Time, value []byte) error {
 	case t.IsZero() || bytes.HasSuffix(value, []byte(`Z"`)) || zoneAfterTime.Match(value):
 	case s.zone != nil:
 		*t = time.Date(t.Year(), t.Month(), t.Day(), t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), s.zone)
+	case s.NeedsFields && dateAndTime.Match(value):
+		return errNoZone
 	case s.MarksNoZone:
 		*t = t.In(NoZone)
-	case dateAndTime.Match(value):
-		return errNoZone
 	}
 	return nil
 }
