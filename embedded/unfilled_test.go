@@ -15,7 +15,7 @@ import (
 
 func TestARecordThatFillsNoFieldIsLoggedOnce(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		type change struct{ After *struct{ Name string } }
+		type change struct{ Row *struct{ Name string } }
 		log, err := os.Create(filepath.Join(t.TempDir(), "log"))
 		if err != nil {
 			t.Fatal(err)
@@ -31,7 +31,7 @@ func TestARecordThatFillsNoFieldIsLoggedOnce(t *testing.T) {
 			return nil
 		}})
 		stop := start(t, app)
-		for _, value := range []string{`{}`, `{"@type":"a"}`, `{"op":"d","after":null}`, `{"name":"Ada"}`, `{"id":7}`} {
+		for _, value := range []string{`{}`, `{"@type":"a"}`, `{"op":"d","row":null}`, `{"name":"Ada"}`, `{"id":7}`} {
 			if err := rows.Append(wait.Context(t), "7", []byte(value)); err != nil {
 				t.Fatal(err)
 			}

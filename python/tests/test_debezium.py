@@ -13,7 +13,7 @@ from test_json import pydantic
 
 import statefun_kafka as sf
 from statefun_kafka._app.messages import TOPIC
-from statefun_kafka._codec.read import Reader
+from statefun_kafka._codec.read import Reader, of_topic
 from statefun_kafka.testing import TestKit
 
 RECORDS = [line.split(b"\t") for line in (Path(__file__).parent / "debezium/records.tsv").read_bytes().splitlines()]
@@ -132,15 +132,22 @@ def test_a_program_may_unwrap_the_envelope_itself(make):
 
 
 @pytest.mark.parametrize("cls", [datetime, date, time, timedelta])
-def test_a_number_for_a_time_is_reported(cls, caplog):
+def test_a_number_for_a_time_is_invalid(cls):
     data = b'{"at":%d}' % (86400 if cls is date else 60)
     with pytest.raises(ValueError, match=r"unit is not known.*debezium"):
         Reader(dataclass_of("Row", at=cls)).read(data)
     if pydantic:
-        model = model_of("Row", at=cls | None)
-        reader = Reader(model)
-        assert reader.read(data) == reader.read(data) == model.model_validate_json(data)
-        assert caplog.text.count("Row.at gets a number") == 1
+        reader = Reader(model_of("Row", at=cls | None))
+        for each in [data, b'{"at":"86400"}', b'{"at":60.5}'] * 2:
+            with pytest.raises(ValueError, match=r"unit is not known.*val_temporal_unit"):
+                reader.read(each)
+
+
+def test_a_model_may_state_the_unit_of_its_times():
+    class Person(pytest.importorskip("pydantic").BaseModel, val_temporal_unit="milliseconds"):
+        born: datetime
+
+    assert Reader(Person).read(b'{"born":5097600000}').born.date() == date(1970, 3, 1)
 
 
 def test_the_kit_takes_an_object_in_the_place_of_a_schema():
@@ -194,12 +201,22 @@ if pydantic:
 
 
 @both
+def test_a_flat_row_is_no_deletion_and_a_change_is_no_empty_row(make):
+    row = make("Row", city=str | None)
+    change, flat, whole = make("Change", after=row | None), b'{"id":7,"city":"Oslo"}', b'{"op":"c","after":{"city":"Oslo"}}'
+    for cls, right, wrong in [(change, whole, flat), (row, flat, whole)]:
+        read = of_topic(Reader(cls), [], by_keys=False)
+        for _ in range(3):
+            with pytest.raises(ValueError, match=r"takes no key of it.*flat-rows"):
+                read(wrong)
+            assert "Oslo" in repr(read(right))
+
+
+@both
 def test_a_record_that_fills_no_field_is_logged_once(make, caplog):
     row = make("Row", city=str | None)
     change, flat, whole = make("Change", after=row | None), {"id": 7, "city": "Oslo"}, {"op": "c", "after": {"city": "Oslo"}}
     for cls, value, warnings in [
-        (change, flat, ["keys id, city fills no field of Change"]),
-        (row, whole, ["keys op, after fills no field of Row"]),
         (change, {"after": {"title": "Ada"}}, ["keys title fills no field of Row"]),
         (change, whole, []),
         (row, flat, []),

@@ -120,7 +120,6 @@ TAKEN = [
     (Decimal, '{"value":"12.30"}', Decimal("12.30")),
     (Decimal, '{"value":"+zI=","precision":4,"scale":2}', Decimal("-12.30")),
     (bool, '"true"', True),
-    (bytes, "null", b""),
     (list[str], "null", []),
     (list[str] | None, "null", None),
     (list[list[int]], '[null,["1"]]', [[], [1]]),
@@ -253,6 +252,11 @@ def test_any_other_value_is_refused_by_name(style, annotation, text):
     cls = declare(style, "M", rows=list[declare(style, "Inner", the_value=(annotation, 0))])
     for key in ("the_value", "theValue"):
         assert refusal(cls, f'{{"rows":[{{"{key}":{text}}}]}}').startswith("rows[0].the_value")
+
+
+@pytest.mark.parametrize("key", ["the_value", "theValue"])
+def test_null_is_no_bytes(key):
+    assert read(declare("dataclass", "M", the_value=bytes), f'{{"{key}":null}}').the_value == b""
 
 
 @pytest.mark.parametrize("text", ['"+/8="', '"-_8"', '{"bytes":"+/8="}'])
@@ -459,7 +463,7 @@ if pydantic:
         assert refusal(Early, '{"lists":[{"unitCount":1,"size":1}]}').startswith("lists: it may be")
         assert got == Early(late=Late(unit_count=1), lists=[Link(size=2)], anything={"string": [1.5]})
 
-    def test_a_model_that_would_not_decode_base64_is_warned_of(caplog):
+    def test_a_model_that_would_not_decode_base64_is_refused():
         class Photo(pydantic.BaseModel):
             image: bytes | None
             decoded: pydantic.Base64Bytes
@@ -469,8 +473,8 @@ if pydantic:
             text: bytes
 
         receiver(Note)
-        assert receiver(Photo)('{"image":"aGk=","decoded":"aGk="}').decoded == b"hi"
-        assert [each.partition(" gets the base64")[0] for each in caplog.messages] == ["Photo.image", "Photo.pages"]
+        with pytest.raises(TypeError, match=r": Photo\.image, Photo\.pages would get the base64.*val_json_bytes"):
+            receiver(Photo)('{"image":"aGk=","decoded":"aGk="}')
 
     def test_a_model_keeps_its_aliases_and_validators():
         class Line(pydantic.BaseModel, extra="allow"):

@@ -90,11 +90,11 @@ def test_a_record_that_does_not_fit_the_named_class_is_no_other():
 
 
 @pytest.mark.parametrize("named_first", [True, False])
-def test_keys_choose_with_a_warning_if_the_named_class_cannot_read_the_record(named_first, caplog):
+def test_a_record_is_invalid_if_only_another_class_than_the_named_one_can_read_it(named_first):
     sale = make_dataclass("Sale", [("cents", int), ("item", str)])
     annotation = sale | Refunded if named_first else Refunded | sale
-    assert received(annotation, record("Sale", cents=5, reason="late")) == Refunded(5, "late")
-    assert "is read as Refunded by its keys" in caplog.text
+    with pytest.raises(sf.InvalidMessage, match="names Sale, but only Refunded knows its keys reason"):
+        received(annotation, record("Sale", cents=5, reason="late"))
 
 
 def test_keys_choose_if_no_class_has_the_name_or_the_worker_tells_none():
@@ -180,11 +180,10 @@ CHARGE, REFUND = record("Charged", cents=7, card="visa"), record("Charged", cent
 
 
 @pytest.mark.parametrize("annotation", [Charged | Refunded, Refunded | Charged, Charged | Paid | Refunded | None])
-def test_a_class_that_knows_more_keys_wins_with_a_warning(annotation, caplog):
+def test_a_record_is_invalid_if_its_name_and_its_keys_choose_different_classes(annotation):
     assert received(annotation, CHARGE) == Charged(7, "visa")
-    assert not caplog.text
-    assert received(annotation, REFUND) == Refunded(5, "late")
-    assert "keys that Charged, the class that its schema names, does not know (reason), and is read as Refunded" in caplog.text
+    with pytest.raises(sf.InvalidMessage, match="names Charged, but only Refunded knows its keys reason: add these fields"):
+        received(annotation, REFUND)
 
 
 @pytest.mark.parametrize("annotation", [Charged | Refunded, Refunded | Charged])
@@ -205,9 +204,10 @@ def test_a_null_that_only_the_first_class_knows_does_not_turn_a_refund_into_a_ch
     assert not caplog.text
 
 
-def test_a_null_chooses_its_class_if_the_named_class_knows_no_other_value():
+def test_a_null_counts_as_a_key_if_the_named_class_knows_no_other_value():
     refunded = make_dataclass("Refunded", [("cents", int), ("reason", str | None)])
-    assert received(Charged | refunded, record("Charged", cents=5, reason=None)) == refunded(5, None)
+    with pytest.raises(sf.InvalidMessage, match="only Refunded knows its keys reason"):
+        received(Charged | refunded, record("Charged", cents=5, reason=None))
 
 
 def test_a_tag_counts_as_a_key_of_its_class_only_if_it_fits():
@@ -225,7 +225,7 @@ def test_a_first_class_without_fields_keeps_the_records_that_it_reads():
     assert received(Either | Charged, REFUND).root == Refunded(5, "late")
 
 
-def test_all_kinds_of_functions_tell_the_classes_of_one_schema_apart():
+def test_all_kinds_of_functions_choose_by_the_name():
     app = sf.App("shop", registry=REGISTRY, backlog_order="arrival")
     got = {"batch": [], "window": [], "start": [], "signal": [], "forward": []}
 
@@ -263,7 +263,7 @@ def test_all_kinds_of_functions_tell_the_classes_of_one_schema_apart():
 
     kit = TestKit(app)
     kit.produce("in", CHARGE, key="a")
-    kit.produce("in", REFUND, key="a")
+    kit.produce("in", Refunded(5, "late"), key="a")
     kit.advance(timedelta(hours=3))
     assert {place: set(classes) for place, classes in got.items()} == {place: {Charged, Refunded} for place in got}
 
@@ -326,8 +326,6 @@ def test_the_name_overrules_the_keys_only_if_its_class_knows_as_much(seed):
         for named, own, needed in classes:
             got = read(keys, named.__name__)
             if required <= keys and not known & keys <= own:
-                assert got is chosen
-            elif needed <= keys:
-                assert got is named
+                assert got is None
             else:
-                assert got is None or any(got is cls and own & keys < its & keys for cls, its, _ in classes)
+                assert got is (named if needed <= keys else None)

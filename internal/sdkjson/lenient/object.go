@@ -89,9 +89,31 @@ func (s *scanner) readStruct(p *plan, v reflect.Value) *Fault {
 			return fault
 		}
 	}
-	if unknown != nil && s.Logger != nil && fillsNoField(choices) && p.isFirstWarning(s.Logger) {
-		s.Logger.Warn("an object fills no field of its struct, so all fields are empty (this is logged once): compare the struct with a record, "+
-			"and for Debezium see docs/write/debezium.md#flat-rows", "type", v.Type().String(), "field", fmt.Sprintf("%.100s", unknown))
+	if unknown != nil && fillsNoField(choices) {
+		return s.judgeUnfilled(p, v.Type(), s.src[start:s.at], unknown)
+	}
+	return nil
+}
+
+var errFlatRow = errors.New("the struct takes no key of it, as if a change of Debezium were a row, or a row a change: see docs/write/debezium.md#flat-rows")
+
+// judgeUnfilled refuses Debezium's flat row for the struct of a change, where it would look like a
+// deletion, and a change for the struct of a row. Any other object that fills no field may rightly
+// have only keys that the program ignores.
+func (s *scanner) judgeUnfilled(p *plan, t reflect.Type, object, unknown []byte) *Fault {
+	takesChange := slices.ContainsFunc(p.fields, func(f field) bool {
+		return strings.EqualFold(f.name, "after") && f.plan.form == pointerForm && f.plan.item.form == structForm
+	})
+	var change struct {
+		Op    json.RawMessage `json:"op"`
+		After json.RawMessage `json:"after"`
+	}
+	if takesChange || bytes.Contains(object, []byte(`"after"`)) && json.Unmarshal(object, &change) == nil && change.Op != nil && change.After != nil {
+		return faultOf(errFlatRow)
+	}
+	if s.Logger != nil && p.isFirstWarning(s.Logger) {
+		s.Logger.Warn("an object fills no field of its struct, so all fields are empty (this is logged once): compare the struct with a record",
+			"type", t.String(), "field", fmt.Sprintf("%.100s", unknown))
 	}
 	return nil
 }

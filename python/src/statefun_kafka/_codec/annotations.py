@@ -75,11 +75,11 @@ class Shapes:
     """The Shapes of one class of messages."""
 
     def __init__(self, on_new_key: abc.Callable[[], None]) -> None:
-        """On_new_key is called when a Record has seen a new key that it ignores, and when a Time has warned."""
+        """On_new_key is called when a Record has seen a new key that it ignores."""
         self.records: dict[tuple[Any, Mode], Record] = {}
         self._on_new_key = on_new_key
         self._open: list[Any] = []  # names of types that are being looked at, within the innermost class
-        self._field: tuple[Any, str] = (object, "")  # the class and the field that are being looked at
+        self._owner: Any = object  # the class whose fields are being looked at
 
     def of(self, annotation: Any, mode: Mode) -> Shape:
         """The Shape of an annotation. A TypeError says that no JSON can be read into it."""
@@ -125,9 +125,8 @@ class Shapes:
         rule = _rule(cls, arguments, mode)
         if rule is None:
             return Shape(annotation, mode)
-        owner, field = self._field
-        if cls in TIMES and mode is not Mode.VALIDATOR and json_fields.settings(owner).keys().isdisjoint(UNIT_SETTINGS):
-            return Time(annotation, mode, cls, rule, f"{owner.__name__}.{field}" if field else "a message", self._on_new_key)
+        if cls in TIMES and mode is not Mode.VALIDATOR and json_fields.settings(self._owner).keys().isdisjoint(UNIT_SETTINGS):
+            return Time(annotation, mode, cls, rule)
         return Scalar(annotation, mode, cls, rule._replace(respell=_unchanged, labels=()) if mode is Mode.VALIDATOR else rule)
 
     def _root(self, annotation: Any, cls: Any, mode: Mode) -> Shape:
@@ -151,13 +150,13 @@ class Shapes:
                 raise
             return Shape(annotation, mode)  # pydantic also finds names that are local to where a model is declared
         record = self.records[annotation, mode] = Record(annotation, mode, inner, self._on_new_key)
-        outer, self._open = (self._open, self._field), []
+        outer, self._open = (self._open, self._owner), []
         try:
             for field in fields:
-                self._field = cls, field.attribute
+                self._owner = cls
                 record.add(field, self.of(field.annotation, inner))
         finally:
-            self._open, self._field = outer
+            self._open, self._owner = outer
         return record
 
     def _choice(self, annotation: Any, members: tuple[Any, ...], marks: list[Any], mode: Mode) -> Choice:

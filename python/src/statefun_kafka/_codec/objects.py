@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import logging
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from functools import cached_property
 from typing import Any, get_origin
 
@@ -22,6 +22,7 @@ TYPE = "@type"
 UNAVAILABLE = "__unavailable_columns"
 """The key under which the format debezium lists the columns that a row lacks."""
 
+_FLAT_ROWS = "see docs/write/debezium.md#flat-rows"
 _ENVELOPE = frozenset(("schema", "payload"))  # of Kafka Connect
 
 
@@ -70,8 +71,9 @@ class Record(Shape):
         self.tag: tuple[str, Any] | None = (config.tag_field, config.tag) if config and config.tag_field else None
         self.ignored: set[str] = set()
         """Keys that were seen, and are no spelling of a field."""
-        self.warns = False
-        """Whether the next object that has keys and fills no field is logged."""
+        self.is_watched = False
+        """Whether an object that has keys and fills no field is refused or logged."""
+        self._has_warned = False
         self._on_new_key = on_new_key
         self._extra = "forbid" if config and config.forbid_unknown_fields else settings(cls).get("extra") or "ignore"
         self._plans: dict[tuple[str, ...], _Plan] = {}
@@ -115,6 +117,10 @@ class Record(Shape):
             raise ValueError('it is a schema of Kafka Connect with a payload: give sf.Topic value_format="debezium", or "connect-json"')
         if UNAVAILABLE in value and UNAVAILABLE not in plan.known:
             self._refuse_unavailable(value[UNAVAILABLE])
+        if not plan.known and self._mistakes_change(value):
+            raise ValueError(
+                f"{self.cls.__name__} takes no key of it, as if a change of Debezium were a row, or a row a change: {_FLAT_ROWS}"
+            )
         if not plan.known and self._needs_warning(value):
             self._warn(value)
         for name, first, second in plan.twins:
@@ -141,9 +147,20 @@ class Record(Shape):
             return False
         return value["schema"] is None or (type(value["schema"]) is dict and "type" in value["schema"])
 
+    def _mistakes_change(self, keys: Collection[str]) -> bool:
+        """Whether an object that fills no field is Debezium's flat row for the class of a change, which would look like a deletion.
+
+        Or whether it is a change for the class of a row. Any other such object may rightly have only keys that the program ignores.
+        """
+        is_change = "after" in self._exact and any(isinstance(each, Record) for each in self._exact["after"][1].within())
+        return (is_change or ("op" in keys and "after" in keys)) and self._fills_nothing(keys)
+
     def _needs_warning(self, keys: Iterable[str]) -> bool:
+        return not self._has_warned and self._fills_nothing(keys)
+
+    def _fills_nothing(self, keys: Iterable[str]) -> bool:
         """Whether an object has data that no field takes, and would be valid all the same."""
-        if not self.warns or not self.fields or self._extra != "ignore" or self.inner is Mode.VALIDATOR:
+        if not self.is_watched or not self.fields or self._extra != "ignore" or self.inner is Mode.VALIDATOR:
             return False
         names = [key for key in keys if key != TYPE]
         if any(key in self._exact or folded(str(key)) in self._spelled or (self.tag and key == self.tag[0]) for key in names):
@@ -151,10 +168,10 @@ class Record(Shape):
         return bool(names) and all(shape.optional or not field.required for field, shape in self.fields)
 
     def _warn(self, keys: Iterable[str]) -> None:
-        self.warns = False
+        self._has_warned = True
         logging.getLogger(PACKAGE).warning(
             "an object with the keys %s fills no field of %s, so all fields have their defaults (this is logged once): "
-            "compare the class with a record, and for Debezium see docs/write/debezium.md#flat-rows",
+            "compare the class with a record",
             short(", ".join(map(str, keys))),
             self.cls.__name__,
         )
@@ -183,7 +200,7 @@ class Record(Shape):
         exact = {self._exact[key][0].attribute for key, *_ in steps}
         spelled: dict[str, str] = {}  # the key by which a field is found
         twins = []
-        is_usual = not self._needs_warning(keys)  # No shortcut may take the object away from the warning.
+        is_usual = not (self._needs_warning(keys) or self._mistakes_change(keys))  # No shortcut may take such an object.
         for key in keys:
             if key in self._exact:
                 continue

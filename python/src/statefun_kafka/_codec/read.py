@@ -65,13 +65,13 @@ class Reader:
         self._misses += 1
         return self.rewritten(data)
 
-    def warn_of_unfilled_objects(self) -> None:
-        """Has an object logged that fills no field of its class. The branches of a union are left out, because each is only tried."""
+    def watch_unfilled_objects(self) -> None:
+        """Has an object noticed that fills no field of its class. The branches of a union are left out, because each is only tried."""
         shapes = list(self.shape.within())
         tried = {part for each in shapes if isinstance(each, Choice) and len(each.branches) > 1 for part in each.within()}
         for each in shapes:
             if isinstance(each, Record):
-                each.warns = each not in tried
+                each.is_watched = each not in tried
 
     def bytes_as_text(self) -> list[str]:
         """The fields in which pydantic would put the text of base64, not the bytes that it stands for."""
@@ -196,7 +196,7 @@ def class_chooser(usual: Reader, others: Iterable[Reader], *, by_keys: bool) -> 
 
 def of_topic(usual: Reader, others: Collection[Reader], *, by_keys: bool) -> Read:
     """Reads the records of a topic, each as the class that class_chooser gives."""
-    usual.warn_of_unfilled_objects()
+    usual.watch_unfilled_objects()
     if not any(each is not usual and isinstance(each.shape, Record) for each in others):
         return usual.read
     choose = class_chooser(usual, others, by_keys=by_keys)

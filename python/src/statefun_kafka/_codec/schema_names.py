@@ -1,30 +1,22 @@
 """Chooses the class of a record by the name of its schema.
 
-One schema may hold several classes, and may be named like one of them. So the name overrules the
-choice by keys only if the named class knows every key of the record that the chosen class knows.
+One schema may hold several classes, and may be named like one of them. So a record is invalid if the
+keys choose another class, which knows a key of the record that the named class does not know.
 """
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Collection
 from functools import partial
 from typing import Any
 
-from .invalid import PACKAGE, REFUSALS
+from .invalid import REFUSALS
 from .objects import Record, folded, named
 from .read import Choose, Keys, Reader, keys_of, named_by_type, parse
 from .shortcuts import Read
 from .tags import tag_fields, tags_of
 
-_LACKS_FIELDS = (
-    "a record lacks fields of %s, the class that its schema names, and is read as %s by its keys: "
-    "if that is wrong, give those fields defaults"
-)
-_HAS_OTHER_KEYS = (
-    "a record has keys that %s, the class that its schema names, does not know (%s), and is read as %s by its keys: "
-    "if that is wrong, add these fields to the named class"
-)
+_REMEDY = "add these fields to the named class. If the schema holds several classes, name none of them like it"
 
 
 class SchemaNames:
@@ -36,7 +28,6 @@ class SchemaNames:
         self._tag_keys = {own: {each: keys for each in tags if (keys := tag_fields([tags[own], tags[each]], least=2))} for own in tags}
         found = {label: named(self._readers, label) for each in self._readers for label in each.labels}
         self._classes = {label.encode(): classes[0] for label, classes in found.items() if len(classes) == 1}
-        self._warned: set[tuple[Record, Reader]] = set()
 
     def decoders(self, by_keys: Choose) -> dict[bytes, Read]:
         """What reads a record whose schema has the name of exactly one class."""
@@ -53,20 +44,11 @@ class SchemaNames:
                 if self._is_invalid(chosen, own, keys, data):
                     raise
             else:
-                if self._is_first_warning(own, chosen):
-                    names = own.cls.__name__, ", ".join(sorted(lost)), type(message).__name__
-                    logging.getLogger(PACKAGE).warning(_HAS_OTHER_KEYS, *names)
-                return message
-        try:
-            return self._readers[own].read(data)
-        except REFUSALS:
-            if own is not of_schema or len(found := self._know_more(own, keys_of(data))) != 1:
-                raise
-        other = self._readers[found[0]]
-        message = other.read(data)
-        if self._is_first_warning(own, other):
-            logging.getLogger(PACKAGE).warning(_LACKS_FIELDS, own.cls.__name__, found[0].cls.__name__)
-        return message
+                if not isinstance(chosen.shape, Record) or not lost.isdisjoint(self._tags[chosen.shape]):  # That is no guess.
+                    return message
+                names = f"{own.cls.__name__}, but only {type(message).__name__}"
+                raise ValueError(f"its schema names {names} knows its keys {', '.join(sorted(lost))}: {_REMEDY}")
+        return self._readers[own].read(data)
 
     def _tagged(self, own: Record, data: bytes) -> Record:
         """The class that a tag names in place of the class of the schema, or else that class."""
@@ -105,17 +87,6 @@ class SchemaNames:
         if any(len(values) == 1 and given.get(folded(key), values[0]) != values[0] for key, values in self._tags[record].items()):
             return False
         return _filled(self._known(self._readers[own], keys), keys) < _filled(self._known(chosen, keys), keys)
-
-    def _know_more(self, own: Record, keys: Keys) -> list[Record]:
-        """For a record that lacks fields of own: the classes that know the same of its keys and more, if possible with no field missing."""
-        plan = own.plan(keys)
-        found = [] if plan.complete else [each for each in self._readers if plan.known < each.plan(keys).known]
-        return [each for each in found if each.plan(keys).complete] or found
-
-    def _is_first_warning(self, own: Record, other: Reader) -> bool:
-        is_first = (own, other) not in self._warned
-        self._warned.add((own, other))
-        return is_first
 
 
 def _filled(some: frozenset[str], keys: Keys) -> set[str]:

@@ -114,7 +114,7 @@ class _Guards(_Types):
         if shape.mode is not Mode.MSGSPEC and (type(shape) is Shape or (isinstance(shape, Scalar) and shape.mode is Mode.VALIDATOR)):
             return Any  # pydantic would read 1e999 as infinity
         if isinstance(shape, Scalar):
-            return _GUARDS[shape.mode].get(shape.cls, str if isinstance(shape, Time) and shape.warns else None)
+            return _GUARDS[shape.mode].get(shape.cls, shape.cls if isinstance(shape, Time) and shape.mode is Mode.PYDANTIC else None)
         if isinstance(shape, Record):
             return self._struct(shape, None)
         if isinstance(shape, Root):
