@@ -222,6 +222,17 @@ def test_an_empty_collection_without_an_annotation_is_refused() -> None:
         play(SharedStruct, lambda state: None)
 
 
+def test_a_shared_collection_with_content_may_be_read_but_not_changed() -> None:
+    @dataclass
+    class Cart:
+        calls: int = 0
+        items = {"gifts": ["card"]}  # noqa: RUF012
+
+    play(Cart, lambda state: state.items["gifts"].count("card"))
+    with pytest.raises(TypeError, match=r"Cart\.items has no annotation, so all ids would share it"):
+        play(Cart, lambda state: state.items["gifts"].append("tea"))
+
+
 @dataclass
 class SharedSum(Shared):
     def add(self, message: str) -> None: ...

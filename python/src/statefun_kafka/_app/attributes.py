@@ -90,14 +90,43 @@ class InnerAttributes:
             raise _lost(*min(lost, key=str))
 
 
-def refuse_shared(annotation: Any) -> None:
-    """Without an annotation, items = [] is no field, and items.append sets no attribute that a call
-    could notice. A collection with content may be a constant, but an empty one is there to be filled."""
-    for cls in _classes(annotation):
-        for name, value in _unannotated(cls):
-            if isinstance(value, _COLLECTIONS) and not value and not name.startswith("__"):
-                advice = f"write {name}: TYPE = field(default_factory=…), or annotate it with ClassVar"
-                raise TypeError(f"{cls.__name__}.{name} has no annotation, so all ids would share it, and it would not be saved: {advice}")
+class Shared:
+    """The collections that the classes within an annotation have for all their objects.
+
+    Without an annotation, items = [] is no field, and items.append sets no attribute that a call could notice. An empty
+    collection is there to be filled. One with content may be a constant, so it is watched, unless its capitals say so.
+    """
+
+    def __init__(self, annotation: Any) -> None:
+        self._watched: list[tuple[type, str, Any, Any]] = []
+        for cls in _classes(annotation):
+            for name, value in _unannotated(cls):
+                if isinstance(value, _COLLECTIONS) and not name.startswith("__"):
+                    if not value:
+                        raise _shared(cls, name)
+                    if not name.isupper():
+                        self._watched.append((cls, name, value, _copied(value)))
+
+    def __bool__(self) -> bool:
+        return bool(self._watched)
+
+    def refuse_changes(self) -> None:
+        """After a change, the calls of all ids fail, because each of them could have seen it."""
+        for cls, name, value, first in self._watched:
+            if value != first:
+                raise _shared(cls, name)
+
+
+def _shared(cls: type, name: str) -> TypeError:
+    advice = f"write {name}: TYPE = field(default_factory=…), or annotate it with ClassVar"
+    return TypeError(f"{cls.__name__}.{name} has no annotation, so all ids would share it, and it would not be saved: {advice}")
+
+
+def _copied(value: Any) -> Any:
+    """A copy of nested collections. Other objects stay, because their copies need not be equal to them."""
+    if isinstance(value, dict):
+        return {key: _copied(each) for key, each in value.items()}
+    return next((cls(map(_copied, value)) for cls in (list, set, deque) if isinstance(value, cls)), value)
 
 
 def _unannotated(cls: type) -> Iterator[tuple[str, Any]]:
