@@ -271,14 +271,20 @@ def test_the_failure_of_a_run_can_be_pickled(lab, keeps):
 
 
 @pytest.mark.parametrize("got", [Response(200, {}, b"{}"), problem(404)])
-def test_a_state_that_the_worker_hides_does_not_pass_in_silence(lab, got, caplog):
+def test_a_state_that_the_worker_hides_does_not_pass_in_silence(lab, got):
     state = make_dataclass("State", [("cents", int, 0)])
     hiding, showing = (got._replace(headers={**got.headers, "etag": "x", "statefun-readable": each}) for each in ("other", "other,%63ents"))
     assert lab.play(lab.client.state(till, "a", state), showing) == state()
-    with pytest.raises(ClientError, match=r"does not let clients read \['cents'\]"):
-        lab.play(lab.client.state(till, "a", state), hiding)
-    lab.play(lab.client.state(sf.Function("other/till"), "a", make_dataclass("State", [(f"s{got.status}", int, 0)])), hiding)
-    assert "has defaults in place of stored values" in caplog.text
+    for function in till, sf.Function("other/till"):
+        with pytest.raises(ClientError, match=r"does not let clients read \['cents'\]"):
+            lab.play(lab.client.state(function, "a", state), hiding)
+
+
+def test_a_client_may_read_a_part_of_a_nested_class(lab):
+    part = make_dataclass("Sum", [("cents", int)])
+    state = make_dataclass("State", [("sum", part | None, None)])
+    got = Response(200, {"etag": "x"}, b'{"sum":{"cents":5,"points":7}}')
+    assert lab.play(lab.client.state(sf.Function("other/till"), "a", state), got) == state(part(5))
 
 
 @pytest.mark.parametrize("id", ["a", 0, UUID(int=7)])

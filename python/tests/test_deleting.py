@@ -9,7 +9,6 @@ from test_server import call, play
 
 import statefun_kafka as sf
 from statefun_kafka import TOMBSTONE
-from statefun_kafka._app.context import _warn_of_null
 from statefun_kafka._app.features import offer
 from statefun_kafka._app.forgotten import warn_of_lost_change
 from statefun_kafka._app.module import Addresses, required_features, write
@@ -74,13 +73,9 @@ def test_what_follows_forgetting_is_kept(messages):
     assert sorted(each.value for each in kit.published("timers")) == ["other", "other", "own", "token"]
 
 
-def test_none_stays_the_text_null_and_warns_once(caplog):
-    _warn_of_null.cache_clear()
-    kit = TestKit(app)
-    kit.send(talk, "ada", "none")
-    kit.send(talk, "ada", "none")
-    assert kit.published("out") == [Record("ada", "null")] * 2
-    assert caplog.text.count("publish sf.TOMBSTONE") == 1
+def test_none_is_refused_because_it_would_delete_no_key():
+    with pytest.raises(ValueError, match=r"None cannot be published to out.*publish sf\.TOMBSTONE"):
+        TestKit(app).send(talk, "ada", "none")
 
 
 def test_a_tombstone_needs_a_key():

@@ -112,7 +112,21 @@ async def returns_async(ctx: Any, message: Any) -> bool:
 
 @KINDS
 @pytest.mark.parametrize("code", [returns, returns_async])
-def test_a_returned_value_gets_one_warning_and_fails_no_call(kind: str, code: Code, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_returned_object_that_is_no_data_fails_no_call(kind: str, code: Code) -> None:
     assert play(kind, code) == ["item"] * 2
-    (warning,) = caplog.messages
-    assert warning.startswith("t/f returns a value of the type bool, which is dropped: pass it to ctx.publish")
+
+
+@KINDS
+@pytest.mark.parametrize("value", [Count(), {"ok": True}, 0, "done"])
+def test_returned_data_fails_the_call(kind: str, value: object) -> None:
+    with pytest.raises(TypeError, match=rf"t/f returns a value of the type {type(value).__name__}, .*ctx\.reply"):
+        play(kind, lambda ctx, message: value)
+
+
+@KINDS
+def test_a_returned_call_that_nobody_awaits_fails_the_call(kind: str) -> None:
+    async def forgets_await(ctx: Any, message: Any) -> Any:
+        return returns_async(ctx, message)
+
+    with pytest.raises(TypeError, match="t/f returns a call of returns_async, which would never run: await it"):
+        play(kind, forgets_await)

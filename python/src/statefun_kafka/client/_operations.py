@@ -12,7 +12,6 @@ from uuid import UUID, uuid4
 import msgspec
 
 from .._app.app import App, Bound, Function
-from .._app.log import is_new_failure, log
 from .._app.messages import Answer
 from .._app.state import Layout
 from .._app.types import as_message, members, message_types
@@ -72,7 +71,7 @@ class Operations:
             raise TypeError(f"clients cannot read {closed} of {name}: add them to read=[…], or give a class without these fields")
         exchange = self.read(name, id, "read")
         got = yield from exchange.run()
-        _check_readable(exchange, got, [each.decode() for each in layout.specs], is_own=bound is not None)
+        _check_readable(exchange, got, [each.decode() for each in layout.specs])
         with _reading(exchange):
             return _values.state_of(got, layout)
 
@@ -171,7 +170,7 @@ class RunOperations:
         # With "status", the worker also looks at the history. In a queue, that may be of an earlier run than the last.
         exchange = self._client.read(self._definition.name, self.id, "read" if self._definition.queue else "status")
         got = yield from exchange.run()
-        _check_readable(exchange, got, ["status"], is_own=True)
+        _check_readable(exchange, got, ["status"])
         with _reading(exchange):
             stored = _values.states_in(got).get("status")
             return RunStatus("unknown") if stored is None else msgspec.json.decode(stored, type=RunStatus)
@@ -208,19 +207,13 @@ def _raise_failure(exchange: Exchange, got: Response) -> None:
     raise exchange.error(Refused, failure.reason, got.status, advice)
 
 
-def _check_readable(exchange: Exchange, got: Response, names: list[str], *, is_own: bool) -> None:
-    """A state that the worker hides would seem to have its default. A proxy may drop the header that names the open states.
-
-    Another program may open only a part of a class on purpose, so that is no error.
-    """
+def _check_readable(exchange: Exchange, got: Response, names: list[str]) -> None:
+    """A state that the worker hides would seem to have its default. A proxy may drop the header that names the open states."""
     opened = got.headers.get("statefun-readable")
     if opened is None or not (hidden := sorted(set(names) - {unquote(each.strip()) for each in opened.split(",")})):
         return
-    reason = f"the worker's module does not let clients read {hidden}"
-    if is_own:
-        raise exchange.error(ClientError, reason, advice="Generate the module again, and deploy the workers before this program")
-    if is_new_failure("reads of clients", reason):
-        log.warning("%s has defaults in place of stored values, because %s: give a class without these fields", exchange.subject, reason)
+    advice = "Generate the module again, and deploy the workers before this program. Or give a class without these fields"
+    raise exchange.error(ClientError, f"the worker's module does not let clients read {hidden}", advice=advice)
 
 
 @contextmanager
