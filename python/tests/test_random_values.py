@@ -1,4 +1,4 @@
-"""Random types and values, nested in dataclasses, structs and models, as states, messages and tags."""
+"""Random types and values, nested in dataclasses, structs and models, as states, messages, timers, tags, steps and signals."""
 
 import dataclasses
 import enum
@@ -14,7 +14,11 @@ from uuid import UUID
 
 import msgspec
 import pytest
-from test_round_trips import Animal, Box, Dog, Step, as_message, as_state, as_tag
+from test_round_trips import Animal, Box, Dog, Step, as_message, as_state, as_tag, as_timer, holder
+
+import statefun_kafka as sf
+from statefun_kafka.testing import TestKit
+from statefun_kafka.workflow import Workflow
 
 try:
     import pydantic
@@ -128,26 +132,73 @@ def spelled(value):
     if isinstance(value, dict):
         return type(value), [(spelled(key), spelled(each)) for key, each in value.items()]
     if isinstance(value, set | frozenset):
-        return type(value), sorted(map(repr, value))
+        return isinstance(value, set), sorted(map(repr, value))  # A workflow gets a subclass with a fixed order.
     if isinstance(value, list | tuple):
         return type(value), list(map(spelled, value))
     names = getattr(type(value), "model_fields", None) or getattr(type(value), "__match_args__", None)
     return type(value), [spelled(getattr(value, name)) for name in names] if names else str(value)
 
 
-@pytest.mark.parametrize("way", [as_state, as_message, as_tag])
+def after_a_replay(app, signals, code, *messages):
+    """What the code of a workflow gives when its run has slept."""
+    got = []
+
+    @app.workflow(signals=signals)
+    async def run(wf: Workflow, start: str) -> None:
+        value = await code(wf)
+        await wf.sleep(timedelta(minutes=1))
+        got.append(value)
+
+    @app.function
+    def sender(ctx: sf.Context, message: str) -> None:
+        for each in ("start", *messages):
+            ctx.send(run, "x", each)
+
+    kit = TestKit(app)
+    app.names_mistakes = False  # Its hook would take most of the time, because each value has a new class.
+    kit.send(sender, "x", "")
+    kit.advance(timedelta(minutes=2))
+    return got.pop()
+
+
+def as_step(annotation, value):
+    app = sf.App("test")
+
+    @app.step(attempts=1)
+    async def echo(held: annotation) -> annotation:
+        return held
+
+    return after_a_replay(app, [], lambda wf: wf.run(echo, value))
+
+
+def as_signal(annotation, value):
+    cls = holder(annotation)
+    return after_a_replay(sf.App("test"), [cls], lambda wf: wf.receive(cls), cls(value)).held
+
+
+def cases_of(way):
+    return 80 if way in (as_step, as_signal) else 400  # A workflow takes much longer to load.
+
+
+WAYS = pytest.mark.parametrize("way", [as_state, as_message, as_timer, as_tag, as_step, as_signal])
+
+
+@WAYS
+@pytest.mark.usefixtures("each_call_replays")
 def test_values_of_the_declared_types_come_back_as_they_were(way):
-    for case in range(300):
+    for case in range(cases_of(way)):
         annotation, make = Maker(random.Random(f"{SEED} {case}"), 0).any(3)
         value = make()
         assert spelled(way(annotation, value)) == spelled(value), f"VALUES_SEED={SEED}, case {case}"
 
 
 @pytest.mark.filterwarnings("ignore:Pydantic serializer warnings")
-@pytest.mark.parametrize("way", [as_state, as_message, as_tag])
+@WAYS
+@pytest.mark.usefixtures("each_call_replays")
 def test_other_values_come_back_equal_or_are_refused_by_name(way):
     refusals = []
-    for case in range(400):
+    cases = cases_of(way)
+    for case in range(cases):
         annotation, make = Maker(random.Random(f"{SEED} {case}"), 0.25).any(3)
         value = make()
         try:
@@ -156,5 +207,5 @@ def test_other_values_come_back_equal_or_are_refused_by_name(way):
             refusals.append(str(error))
         else:
             assert back == value or spelled(back) == spelled(value), f"VALUES_SEED={SEED}, case {case}"
-    assert 40 < len(refusals) < 360
+    assert 0.02 < len(refusals) / cases < 0.9
     assert [text for text in refusals if " cannot be " not in text or "held" not in text] == []
