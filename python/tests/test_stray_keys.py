@@ -52,10 +52,10 @@ def app_of(cls, place):
     @app.function("f")
     def keep(ctx: sf.Context[state], message: cls | str) -> None:
         if ctx.caller is None:
-            ctx.send("t/f", ctx.id, message if place == "timer" else "read", after=HOUR)
-            ctx.state.kept = None if place == "timer" else hold(message)
+            ctx.send("t/f", "other" if place == "timer of another id" else ctx.id, message if "timer" in place else "read", after=HOUR)
+            ctx.state.kept = None if "timer" in place else hold(message)
         else:
-            assert place == "timer" or ctx.state.kept
+            assert "timer" in place or ctx.state.kept
 
     return app
 
@@ -68,7 +68,7 @@ def deploy(first, second, place, **values):
 
 
 @pytest.mark.parametrize("make", [of_dataclass, of_struct, of_model])
-@pytest.mark.parametrize("place", [*HOLDERS, "timer", "journal"])
+@pytest.mark.parametrize("place", [*HOLDERS, "timer", "timer of another id", "journal"])
 def test_a_value_goes_only_if_it_is_zero_or_listed(make, place, monkeypatch):
     newer = make("cents", "points")
     for other in (make("cents"), make("cents", "bonus")):
@@ -79,6 +79,62 @@ def test_a_value_goes_only_if_it_is_zero_or_listed(make, place, monkeypatch):
     deploy(newer, make("cents", __removed_keys__=["points"]), place, points=7)
     monkeypatch.setenv("STATEFUN_REMOVED_KEYS", "other,points")
     deploy(newer, make("cents"), place, points=7)
+
+
+def struct(*fields, **options):
+    return msgspec.defstruct("Sum", fields, frozen=True, **options)
+
+
+OLD, NEW = of_struct("points"), of_struct("bonus")
+HOLDER = struct(("a", OLD))
+
+
+class Other(TypedDict, total=False):
+    amount: int
+
+
+class Trimmed(pydantic.BaseModel):
+    bonus: int = 0
+    trim = pydantic.model_validator(mode="before")(lambda given: given)
+
+
+@pytest.mark.parametrize("place", ["alone", "timer"])
+@pytest.mark.parametrize(
+    ("first", "value", "second"),
+    [
+        (struct(("points", bool, True)), False, struct(("enabled", bool, True))),
+        (struct(("points", int), array_like=True), 7, struct(array_like=True)),
+        (struct(("points", OLD), array_like=True), OLD(7), struct(("points", NEW), array_like=True)),
+        (struct(("points", frozenset[HOLDER])), frozenset([HOLDER(OLD(7))]), struct(("points", frozenset[struct(("a", NEW))]))),
+        (struct(("points", dict[str, int])), {"cents": 7}, struct(("points", Other))),
+        (of_model("points"), 7, sf.typename("t/Sum")(Trimmed)),
+        (
+            pydantic.create_model("Sum", points=(of_model("points"), ...)),
+            {"points": 7},
+            pydantic.create_model("Sum", sum=(of_model("bonus"), pydantic.Field(validation_alias=pydantic.AliasChoices("sum", "points")))),
+        ),
+    ],
+)
+def test_a_renamed_field_is_noticed_however_its_holder_is_written(place, first, value, second):
+    with pytest.raises(ValueError, match="is stored, and no field takes it"):
+        deploy(first, second, place, points=value)
+
+
+def test_the_tag_of_a_request_loses_no_value():
+    with pytest.raises(ValueError, match=r"tag\.points is stored"):
+        sf.Answer(status=200, tag={"points": 7}).tag_as(of_dataclass("bonus"))
+
+
+def test_a_record_that_an_address_forwards_to_itself_may_have_other_keys():
+    app, cls = sf.App("t"), of_dataclass("cents")
+
+    @app.function(topic="in")
+    def rekey(ctx: sf.Context, message: cls) -> None:
+        ctx.publish("out", message.cents) if ctx.caller else ctx.forward(rekey, "ada")
+
+    kit = TestKit(app)
+    kit.produce("in", {"cents": 5, "note": "x"}, key="ada")
+    assert [each.json() for each in kit.published("out")] == [5]
 
 
 class Aliased(pydantic.BaseModel):
@@ -92,10 +148,6 @@ class Migrating(pydantic.BaseModel):
     @classmethod
     def migrate(cls, given: Any) -> Any:
         return {"amount": given["cents"]} if "cents" in given else given
-
-
-class Other(TypedDict, total=False):
-    amount: int
 
 
 @dataclass

@@ -81,7 +81,7 @@ def states_in(got: Response) -> dict[str, msgspec.Raw]:
 def state_of(got: Response, layout: Layout) -> Any:
     """The object that the function itself would get."""
     states = states_in(got)
-    return layout.load({cell.name: _stored(cell, states.get(cell.name.decode())) for cell in layout.cells})
+    return layout.for_clients.load({cell.name: _stored(cell, states.get(cell.name.decode())) for cell in layout.cells})
 
 
 def _stored(cell: Cell, value: msgspec.Raw | None) -> Stored | None:
