@@ -201,6 +201,12 @@ if pydantic:
 
 
 @both
+def test_a_placeholder_that_stays_in_its_row_is_no_value(make):
+    with pytest.raises(ValueError, match="unchanged"):
+        Reader(make("Row", note=str)).read(b'{"note":"__debezium_unavailable_value","__unavailable_columns":["note"]}')
+
+
+@both
 def test_a_flat_row_is_no_deletion_and_a_change_is_no_empty_row(make):
     row = make("Row", city=str | None)
     change, flat, whole = make("Change", after=row | None), b'{"id":7,"city":"Oslo"}', b'{"op":"c","after":{"city":"Oslo"}}'

@@ -20,13 +20,15 @@ from .classes import MAP_IS_NO_VALUE, declares_map, is_model
 from .defaults import filler
 from .invalid import REFUSALS
 from .json_fields import settings
-from .objects import TYPE, Record, named
+from .objects import TYPE, UNAVAILABLE, Record, named
 from .shapes import Broken, Mode, Scalar, Shape
 from .shortcuts import Read, shortcuts
 from .unions import Choice
 
 # After so many messages in a row that had to be rewritten, the shortcuts are tried only for one in so many.
 _MISSES = 16
+
+_UNAVAILABLE = UNAVAILABLE.encode()  # A shortcut would take the placeholder of a listed column for its value.
 
 
 class Reader:
@@ -49,7 +51,7 @@ class Reader:
 
     def read(self, data: bytes) -> Any:
         """The message. One of REFUSALS says what is wrong with it, unless bug_behind finds a bug."""
-        if self._misses < _MISSES or self._misses % _MISSES == 0:
+        if (self._misses < _MISSES or self._misses % _MISSES == 0) and data.find(_UNAVAILABLE) < 0:
             known = self._shortcuts
             if known is None:
                 known = self._shortcuts = shortcuts(self.shape)
