@@ -67,11 +67,11 @@ def test_arguments_need_not_fit_a_record_and_fail_the_step_beyond_their_limit(mi
     assert [said in each for each in out(kit)] == [True, True]
 
 
-def test_an_edited_prompt_strands_no_run():
-    kit = play(program(upper, "be kind")[0])
-    kit.deploy(program(upper, "be brief")[0])
+def test_an_edit_of_a_long_prompt_strands_no_run():
+    kit = play(program(upper, "be kind " * 30)[0])
+    kit.deploy(program(upper, "be brief " * 30)[0])
     kit.send("t/w", "k", 1)
-    assert out(kit) == ["'BE KIND'"] * 2
+    assert out(kit) == [repr("BE KIND " * 30)] * 2
 
 
 @pytest.mark.parametrize("is_async", [False, True])
@@ -241,9 +241,9 @@ def test_a_request_from_before_a_change_of_the_parameters_is_made_anew():
     kit = TestKit(app)
     with kit.hold(step):
         kit.send("t/w", "k", "go")
-        kit.deploy(program(lambda prompt, times: prompt * times, "b", 2, attempts=1)[0])
+        kit.deploy(program(lambda prompt, more: prompt + more[0], "a", ["b"], attempts=1)[0])
     kit.advance(HOUR)
-    assert out(kit) == ["'bb'"]
+    assert out(kit) == ["'ab'"]
 
 
 def test_the_kit_runs_a_failed_run_again():

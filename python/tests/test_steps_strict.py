@@ -10,7 +10,7 @@ from test_workflow import MINUTE, Go
 
 import statefun_kafka as sf
 from statefun_kafka.testing import TestKit
-from statefun_kafka.workflow import Workflow
+from statefun_kafka.workflow import Workflow, same_steps
 
 
 def model(name, fields, **config):
@@ -57,7 +57,7 @@ def version(got, annotation, value):
     def refund(what: annotation) -> None:
         got.append(what)
 
-    @app.workflow("w")
+    @app.workflow("w", earlier=[same_steps()])  # or the run itself would wait for its old arguments
     async def code(wf: Workflow, go: Go) -> None:
         await wf.run(refund, value)
 

@@ -20,7 +20,7 @@ from statefun_kafka.workflow import Failed, Misfit, Workflow
 
 SEEDS = range(int(os.environ.get("STATEFUN_TEST_SEEDS", "5")))
 ACTIONS = ["charge", "charge", "flaky", "declined", "sleep", "show", "publish", "receive"]
-EDITS = ["text", "typo", "order", "parameter", "removed", "added"]
+EDITS = ["text", "order", "parameter", "removed", "added"]
 
 
 class Code(NamedTuple):
@@ -40,7 +40,8 @@ def release(effects, codes, edits=(), numbered=True):
     line = line_class(*fields[:: -1 if "order" in edits else 1])
 
     def work(id, action, cents):
-        effects[id].append(effect := (action, cents, sf.step_key()))
+        # After a retry, a step with edited arguments has another key.
+        effects[id].append(effect := (action, cents, action != "declined" and sf.step_key()))
         if action in ("flaky", "declined") and effects[id].count(effect) == 1:
             raise OSError("down") if action == "flaky" else Failed("declined")
 
@@ -51,7 +52,7 @@ def release(effects, codes, edits=(), numbered=True):
         work(id, action, items[0].cents)
 
     pay = app.step("pay")(with_items if "parameter" in edits else with_lines)
-    texts = "terms " * (50 + ("text" in edits)), "EUR" if "typo" in edits else "ERU"
+    texts = "terms " * (50 + ("text" in edits)), "EUR"
 
     def function_of(code):
         async def run(wf: Workflow, start: str) -> None:

@@ -120,11 +120,8 @@ def test_old_code_stays_if_it_matches_the_past_better_or_alone_has_the_failed_st
     assert Shop(old := "find pay:card").retry(new, old) == {"find": 1, "card": 2}
 
 
-def test_a_fix_of_the_failed_arguments_wins_over_the_old_code_and_keeps_the_key():
-    shop = Shop("pay:card")
-    shop.kit.deploy(shop.app("pay:cash", "pay:card"))
-    shop.kit.retry("t/w", "x")
-    assert shop.keys["cash"] == shop.keys["card"]
+def test_a_fix_of_the_failed_arguments_wins_over_the_old_code_and_gets_another_key():
+    assert Shop("pay:card").retry("pay:cash", "pay:card", accept_key_change=True) == {"card": 1, "cash": 1}
 
 
 @pytest.mark.parametrize("step", [None, "run find"])

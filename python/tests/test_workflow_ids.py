@@ -43,8 +43,8 @@ def drawing(*counts):
         same = []
         for count in counts:
             value = ["", *(str(wf.uuid()) for _ in range(count))][-1]
-            got = await wf.run(echo.named(f"use {len(same)}"), value)
-            same.append(not value or got in ("", value))
+            got = await wf.run(echo.named(f"use {len(same)}"), value * 10)  # too long for the checksum of the arguments
+            same.append(not value or got in ("", value * 10))
         return all(same)
 
     return body

@@ -1,4 +1,4 @@
-"""The arguments of steps may change under a run. Their order may not."""
+"""Neither the small arguments of steps nor their order may change under a run."""
 
 import pytest
 from test_workflow import MINUTE, Go, Note, out
@@ -39,25 +39,21 @@ def deployed(wrap, *orders):
 @pytest.mark.parametrize("wrap", [str, Note, lambda text: {"id": text}])
 @pytest.mark.parametrize("order", ["bb a ccc", "bb ccc a"])
 def test_uses_of_a_step_that_trade_places_do_not_get_each_others_results(wrap, order):
-    with pytest.raises(Misfit, match="in another order"):
+    with pytest.raises(Misfit, match=r"gets the arguments of .* in a loop over a set"):
         deployed(wrap, order)
     assert deployed(wrap, order, "a bb ccc") == ["a=1 bb=2 ccc=3"]
 
 
-def test_other_arguments_fit():
-    assert deployed(str, "A BB ccc") == ["A=1 BB=2 ccc=3"]
+@pytest.mark.parametrize("order", ["A bb ccc", "new a bb", "bb ccc last"])
+def test_a_run_waits_for_the_code_that_gives_its_steps_their_arguments(order):
+    with pytest.raises(Misfit, match=r'"run price" gets .*arguments .*same_steps'):
+        deployed(str, order)
+    assert deployed(str, order, "a bb ccc") == ["a=1 bb=2 ccc=3"]
+    assert deployed(str, order, same_steps()) == [" ".join(f"{each}={n + 1}" for n, each in enumerate(order.split()))]
 
 
-@pytest.mark.parametrize("order", ["new a bb", "bb ccc last"])
-def test_a_version_in_which_arguments_have_moved_is_the_last_choice_and_is_logged(order, caplog):
-    assert (deployed(str, order, "a bb ccc"), caplog.text) == (["a=1 bb=2 ccc=3"], "")
-    assert deployed(str, order) == deployed(str, order, "fits-not") != []
-    assert "may give a step the result of another" in caplog.text
-
-
-def test_edited_arguments_take_the_new_version_only_if_the_old_one_is_gone(caplog):
-    assert deployed(str, "A ccc ccc", "a bb ccc") == ["a=1 bb=2 ccc=3"]
-    assert (deployed(str, "A ccc ccc"), caplog.text) == (["A=1 ccc=2 ccc=3"], "")
+def test_long_texts_may_be_edited():
+    assert deployed(lambda text: text * 300, "A bb ccc") == ["A=300 bb=600 ccc=900"]
 
 
 def after_the_first_step(before, *orders):
@@ -73,16 +69,10 @@ def after_the_first_step(before, *orders):
 
 @pytest.mark.parametrize(("before", "after"), [("a", "new a"), ("a bb", "bb a"), ("a bb ccc", "ccc bb a")])
 def test_a_use_that_is_put_before_a_passed_one_does_not_make_that_run_twice(before, after):
-    with pytest.raises(Misfit, match=r'would repeat "run price".*earlier='):
+    with pytest.raises(Misfit, match=r'"run price" gets .*earlier='):
         after_the_first_step(before, after)
     assert after_the_first_step(before, after, before) == after_the_first_step(before, before)
     assert after_the_first_step(before, after, same_steps())[1] == ["a", *after.split()[1:]]
-
-
-def test_an_edit_of_one_of_two_uses_that_differ_only_in_long_arguments_fits(caplog):
-    first, second = "1" * 300, "2" * 300
-    assert after_the_first_step(f"{first} {second}", f"short {second}")[1] == [first, second]
-    assert "may give a step the result of another" in caplog.text
 
 
 def loop_over(items):

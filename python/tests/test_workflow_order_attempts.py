@@ -1,6 +1,4 @@
-"""A later attempt has the arguments that the code gives by then, and its result belongs to these."""
-
-from contextlib import ExitStack
+"""A retry may give the failed step other arguments, but none whose work another use has done."""
 
 import pytest
 from test_workflow import MINUTE, Go, out
@@ -55,7 +53,7 @@ def test_a_retry_that_would_repeat_another_use_is_refused(before, fixed, limit, 
     shop = Shop(before, limit=limit)
     with pytest.raises(ValueError, match="has refused"):
         shop.retry(fixed)
-    assert "would repeat" in caplog.text
+    assert "would repeat" in caplog.text or "gets other arguments" in caplog.text or "gets the arguments of" in caplog.text
     shop.retry(before)
     assert (sorted(shop.paid), out(shop.kit)) == (sorted(before.split()), [before])
 
@@ -74,13 +72,9 @@ def test_processes_with_two_orders_of_a_set_neither_lose_nor_repeat_a_use(cached
     first.names_mistakes = not cached
     kit.send("t/w", "x", Go())
     kit.deploy(shop.app("a bad"))
-    held = ExitStack()
-    held.enter_context(kit.hold(first.steps["pay"].egress))
-    kit.advance(MINUTE)
-    kit.deploy(first)
-    with pytest.raises(Misfit, match="would repeat"):
-        held.close()
-    assert shop.paid == ["a"]
+    with pytest.raises(Misfit, match="gets other arguments"):  # The second attempt would have the key of the first.
+        kit.advance(MINUTE)
+    assert shop.paid == []
 
 
 def test_an_inserted_branch_does_not_make_kept_steps_run_twice():
@@ -90,7 +84,7 @@ def test_an_inserted_branch_does_not_make_kept_steps_run_twice():
     assert shop.paid == ["a", "b", "c", "new", "bad"]
 
 
-def test_an_edit_of_the_arguments_of_all_branches_fits():
+def test_a_retry_takes_an_edit_of_the_arguments_behind_the_failure():
     shop = Shop("a bad b b", limit=1)
-    shop.retry("A BAD B B")
+    shop.retry("a BAD B B")
     assert out(shop.kit) == ["a BAD B B"]

@@ -3,10 +3,12 @@
 import json
 
 import pytest
+from test_workflow_changes import order_class
 from test_workflow_fixes import CHECKS, Shop
 
 import statefun_kafka as sf
-from statefun_kafka.workflow import Retry
+from statefun_kafka.testing import TestKit
+from statefun_kafka.workflow import Failed, Retry, Workflow
 
 PREVIEW = sf.Address("statefun.workflow/preview", "x")
 
@@ -30,7 +32,7 @@ def preview(shop, fix, **options):
 
 
 UNPLACED = [[parses("pay:card@deposit")], [parses("pay:card")], "pay:fee pay:card2", "pay:fee pay:card2@deposit", "create"]
-UNPLACED += ["create pay:card2 find"]
+UNPLACED += ["create pay:card2 find", "pay:card2", ["pay:fee", parses("pay:card")]]
 
 
 @pytest.mark.parametrize("shop_of", [Shop, NumberedShop])
@@ -49,19 +51,37 @@ def test_a_key_that_may_change_has_to_be_accepted(fix, shop_of, caplog):
 
 @pytest.mark.parametrize(
     "fix",
-    ["pay:card", "pay:card2", "pay:fee pay:card@deposit", ["pay:card", parses("pay:rest")]]
+    ["pay:card", "pay:fee pay:card@deposit", ["pay:card", parses("pay:rest")]]
     + [[lambda rows, check=CHECKS[name]: "pay:card@deposit" if check(rows) else ""] for name in ("false", "sum", "several", "unpacks")],
 )
 def test_a_placed_step_keeps_its_key(fix):
     shop = NumberedShop("pay:card")
     assert preview(shop, fix) == {}
     shop.kit.retry("t/w", "x")
-    first, second = shop.keys["card"] + shop.keys["card2"]
+    first, second = shop.keys["card"]
     assert first == second
 
 
-def test_other_arguments_before_an_exception_are_allowed_without_a_promise():
-    assert preview(NumberedShop("pay:card"), ["pay:fee", parses("pay:card")]) == {"keysMayChange": ["run pay"]}
+def test_the_failed_step_keeps_its_key_if_its_class_has_only_got_a_field():
+    def version(**fields):
+        app, order = sf.App("t"), order_class("dataclass", **fields)
+
+        @app.step
+        def pay(order: order) -> None:
+            keys.append(sf.step_key())
+            raise Failed("declined")
+
+        @app.workflow("w")
+        async def code(wf: Workflow, cents: int) -> None:
+            await wf.run(pay, order(cents=cents))
+
+        return app
+
+    keys, kit = [], TestKit(version(cents=0))
+    kit.send("t/w", "x", 5)
+    kit.deploy(version(cents=0, tip=0))
+    kit.retry("t/w", "x")
+    assert keys == [keys[0]] * 2
 
 
 def test_the_preview_tells_of_other_refusals():

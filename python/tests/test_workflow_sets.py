@@ -49,6 +49,7 @@ UNSTABLE = {
     "default": lambda names, staff=STAFF: list(staff),
     "literal": lambda names: [each.upper() for each in {"ada", "bob"}],
     "helper": lambda names: list(Names.popped(names)),
+    "within one argument": lambda names: [" ".join(set(names))],
     "ties": lambda names: sorted(set(names), key=len),
     "long texts": lambda names: list({each * 100 for each in names}),
     "many": lambda names: list(set(map(str, range(70)))),
@@ -58,7 +59,7 @@ STABLE = {
     "sorted later": sorted_later,
     "numbers": lambda names: map(str, list(set(range(3)))),
     "test of membership": lambda names: [each for each in names if each in STAFF],
-    "within one argument": lambda names: [" ".join(set(names))],
+    "within one long argument": lambda names: [" ".join(set(names)) * 100],
 }
 
 

@@ -6,6 +6,7 @@ of each step that it forgets has stood for, and that key goes only to the same r
 """
 
 from collections import Counter, defaultdict
+from collections.abc import Container
 
 import msgspec
 
@@ -42,8 +43,11 @@ def has_succeeded(entry: Entry) -> bool:
     return entry.done > 0 and not entry.has_failed()
 
 
-def spend(history: Journal, journal: Journal, renewed: Entry | None) -> None:
-    """Notes in the journal of a retry the keys of the steps that it forgets. Renewed is the step that is to get a new key."""
+def spend(history: Journal, journal: Journal, renewed: Entry | None, edited: Container[int]) -> None:
+    """Notes in the journal of a retry the keys of the steps that it forgets, or sends again with other arguments.
+
+    Renewed is the step that is to get a new key in any case.
+    """
     before, identities = history.spent or Spent(), _Identities()
     keys = dict(before.keys)
     for entry in filter(Entry.has_key, history.steps):
@@ -53,8 +57,10 @@ def spend(history: Journal, journal: Journal, renewed: Entry | None) -> None:
             journal.steps[entry.index].own_key = ""
         if entry is renewed and (key in keys or not is_kept):  # no request gets its old key again
             keys[key] = SpentKey("", "", history.epoch, False, False)
-        elif not is_kept:
+        elif not is_kept or (entry.index in edited and entry is not renewed):
             keys[key] = SpentKey(at, within, history.epoch, entry.may_undo(), has_succeeded(entry))
+            if is_kept:
+                journal.steps[entry.index].own_key = own_key(journal, entry)
     if keys:
         journal.spent = Spent(keys, before.unfinished, before.renewed)
         journal.raise_format(SPENT_FORMAT)

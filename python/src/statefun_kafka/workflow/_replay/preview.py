@@ -54,8 +54,7 @@ class Preview:
             waiting = [*waiting, *way.forks()] if way.unreached else [*way.forks(), *waiting]
         self._best = min(self._ways, key=lambda way: (len(way.unreached), -len(way.found)))
         self.moves, self.unreached = self._best.moves, self._best.unreached
-        # A fix may change the arguments of the failed step, which keeps its key. Any other step gets a new one.
-        self.edited = [each for each in self._best.edited.values() if each.index >= len(journal.steps)]
+        self.edited = list(self._best.edited.values())  # they get new keys
 
     def may_miss(self) -> list[Entry]:
         """The attempted steps that the code does not reach on one of its ways."""
@@ -105,6 +104,8 @@ class _Way:
         if self._missing:
             steps = [replace(each, result=each.result and replace(each.result)) for each in journal.steps]
             run = Run(definition, id, replace(journal, start=replace(journal.start), steps=steps, aside=None), version)
+            run.determinism.unbind({each.index for each in steps if not each.done})
+            run.determinism.compare_all_arguments()
             guesses = Guesses(choices, run.scheduler)
             try:
                 self._run_ahead(run, guesses)
@@ -158,7 +159,8 @@ class _Way:
         place = entry.place()
         self._asked[place] = len(self._questions)
         if work := run.attempts.open.get(index):
-            entry.arguments = digest(work.arguments)  # as its next attempt will note
+            if not run.determinism.has_only_new_fields(index):  # else it is the same request
+                entry.arguments = digest(work.arguments)
             self._functions[place] = StepName("run", work.function.declaration.name)
         use, old = _Use.of(entry), self._old.get(place)
         if old and _Use.of(old) == use:
