@@ -71,8 +71,8 @@ func (ctx *Context) WithTimeout(d time.Duration) (limited *Context, stop func())
 	return &Context{scope}, stop
 }
 
-// WithDeadline is [Context.WithTimeout] for a date. With one before [Context.Now], no step begins,
-// and only the signals and results from before that date count.
+// WithDeadline is [Context.WithTimeout] for a date. With one that is not after [Context.Now], no step
+// begins, and only the signals and results up to that date count.
 func (ctx *Context) WithDeadline(date time.Time) (limited *Context, stop func()) {
 	scope, stop := ctx.scope.WithTimeout(runs.Term{Date: date, IsDate: true})
 	return &Context{scope}, stop

@@ -68,7 +68,7 @@ func (s *Scope) timer(kind string, term Term) *Op {
 	}
 	o.send = func(ctx *statefun.Context) { r.schedule(ctx, o) }
 	isNew, in := r.expected() == nil, inputOf([]byte(text), reflect.ValueOf(text))
-	if kind == kindTimeout && (due < r.now || term.Delay < 0) && !r.beginsNext(kind, in) {
+	if kind == kindTimeout && due <= r.now && !r.beginsNext(kind, in) {
 		o.isPast, in = true, inputOf([]byte("past "+text), reflect.ValueOf("past "+text))
 	}
 	if r.begin(o, kind, in).err == nil && (isNew || o.isDate && r.isLive) {
