@@ -60,6 +60,67 @@ func TestAFailedCompensationIsRetriedWithItsCancelBeforeARestart(t *testing.T) {
 	l.expectKeys(map[string]int{"refund": 1, "apologize": 1})
 }
 
+func TestAFailedCompensationWithAnotherValueGetsAnotherKeyIfThatIsAccepted(t *testing.T) {
+	undoing := func(refund string) script {
+		return func(f *Flow, ctx *workflow.Context) (string, error) { return "", f.do(ctx, "charge", refund) }
+	}
+	l := newLab(t, undoing("refund 5"))
+	l.down["charge"], l.down["refund 5"] = errDeclined, errDeclined
+	l.start()
+	l.Deploy(l.app(undoing("refund 4")))
+	expectError(t, l.Retry("flow", "a"), "AcceptKeyChange")
+	l.retry(sftest.RetryOptions{AcceptKeyChange: true})
+	l.expect("failed", "charge,refund 5,refund 4")
+}
+
+func TestNoStepBeginsUnderALimitOfZero(t *testing.T) {
+	l := newLab(t, func(f *Flow, ctx *workflow.Context) (string, error) {
+		if err := ctx.Sleep(time.Minute); err != nil {
+			return "", err
+		}
+		over, stop := ctx.WithTimeout(0)
+		defer stop()
+		err := f.do(over, "charge", "")
+		note, _ := f.Note.Receive(over) // A signal that has come still counts.
+		return fmt.Sprint(err, note.Text), nil
+	})
+	l.start()
+	l.Produce("notes", "a", Note{"early"})
+	l.Advance(time.Minute)
+	l.expect("done", "")
+	l.expectResult(fmt.Sprint(workflow.ErrTimeout, "early"))
+}
+
+func TestNoRetryFromTheFirstEffectOfACompensationForgetsTheRefund(t *testing.T) {
+	for _, from := range []string{"publish log a", "sleep"} {
+		l := newLab(t, func(f *Flow, ctx *workflow.Context) (string, error) {
+			_ = f.do(ctx, "charge", "refund")
+			ctx.Undo(nil, func(ctx *workflow.Context) error {
+				return errors.Join(f.Log.Publish(ctx, "sorry"), ctx.Sleep(time.Minute))
+			})
+			n, err := f.Note.Receive(ctx)
+			return n.Text, err
+		})
+		l.start()
+		l.Cancel("flow", "a")
+		l.Advance(time.Minute)
+		l.expect("cancelled", "charge,refund")
+		expectError(t, l.RetryWith("flow", "a", sftest.RetryOptions{From: from, AcceptKeyChange: true}), "use workflows restart")
+	}
+}
+
+func TestAParentTakesTheResultOfItsChildThatWasRestarted(t *testing.T) {
+	l := newLab(t, func(f *Flow, ctx *workflow.Context) (string, error) { return f.Part.Run(ctx, "1", Go{"room"}) })
+	l.down["room"] = errDeclined
+	l.start()
+	equal(t, l.Restart("flow", "a"), nil)
+	clear(l.down)
+	equal(t, l.Restart("part", "1"), nil)
+	l.Advance(time.Hour)
+	l.retry(sftest.RetryOptions{})
+	l.expect("done", "room,undo room,room,undo room,room")
+}
+
 func TestARestartWaitsForAFailedCompensation(t *testing.T) {
 	l := newLab(t, saga)
 	l.down["refund"] = errDeclined

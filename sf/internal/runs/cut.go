@@ -31,8 +31,10 @@ func cutHistory(h *journal, retry *wire.Retry) (*cut, error) {
 		return nil, fmt.Errorf("it has no step %q", name)
 	}
 	c, turn := &cut{j: h.nextEpoch(), forgotten: map[string]*entry{}}, h.cutAt(from)
-	// Behind a function of Undo, the run calls all the others in any case.
-	goesOnUndoing := from >= 0 && strings.HasPrefix(h.Steps[from].Key, undoPrefix)
+	// Behind a function of Undo, the run calls all the others in any case. But a cut at its first message or
+	// at its sleep can lie before the failure, so a step of such a function has to stay.
+	isKeptUndo := func(e *entry) bool { return e.Turn < turn && strings.HasPrefix(e.Key, undoPrefix) }
+	goesOnUndoing := slices.ContainsFunc(h.Steps, isKeptUndo)
 	for _, e := range h.Steps {
 		hasSucceeded := e.hasRequest() && (e.isOneWay() || e.Done > 0 && !e.hasFailed())
 		if name != h.End.Step && hasSucceeded && !e.Undo && (e.Turn >= turn || e.Index == from) && (e.Index != from || !retry.NewKey) {
@@ -125,7 +127,9 @@ func (c *cut) forgetLastTurn() (hasChanged bool) {
 		if e.Turn != turn || !e.isOpen() || e.isOneWay() || hasResult {
 			break
 		}
-		c.forget(j.key(e), e)
+		changed := *e
+		changed.Undo = false // With another value, even a compensation gets another key here, where an operator is asked.
+		c.forget(j.key(e), &changed)
 		j.Steps, hasChanged = j.Steps[:e.Index], true
 		delete(j.changed, e.Index)
 	}

@@ -49,7 +49,7 @@ func (a *address) takeStart(m statefun.Message) error {
 	isSame := last != nil && j.hasStart(last.Asked, last.Alike) || last == nil && a.j != nil && j.hasStart(a.j.Asked, a.j.Alike)
 	waiter, wantsReceipt := a.asker(), a.from.asksFor(wire.PurposeStart)
 	_, wantsAgain := m.Header(wire.AgainHeader)
-	if a.from != nil && !a.from.isWeb() {
+	if a.from != nil && !a.from.isWeb() && a.firstRun(last) != j.Run { // A retried caller gets the run that it has begun.
 		j.Anew = header(m, wire.AnewHeader)
 	}
 	switch why, err := a.obstacleToAnew(j.Anew); {
@@ -60,7 +60,7 @@ func (a *address) takeStart(m statefun.Message) error {
 	}
 	isAnew := j.Anew != "" && a.j == nil && (a.end == nil || a.end.Anew != j.Anew)
 	switch hasFailed := last != nil && last.State == wire.Failed; {
-	case hasFailed && cmp.Or(last.First, last.Run) == j.Run:
+	case hasFailed && a.firstRun(last) == j.Run:
 		err = a.goOnWithCaller()
 	case isAnew, hasFailed && wantsAgain && a.from != nil, a.j == nil && a.end == nil && !isSame:
 		err = a.beginFirst(j, t, start)
@@ -74,6 +74,17 @@ func (a *address) takeStart(m statefun.Message) error {
 		return err
 	}
 	return cmp.Or(err, a.join(waiter))
+}
+
+// firstRun returns the id that the start has given the present or the last run.
+func (a *address) firstRun(last *ended) string {
+	switch {
+	case a.j != nil:
+		return cmp.Or(a.j.First, a.j.Run)
+	case last != nil:
+		return cmp.Or(last.First, last.Run)
+	}
+	return ""
 }
 
 // goOnWithCaller retries a failed run whose caller has been retried, and has repeated its start.

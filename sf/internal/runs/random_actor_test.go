@@ -15,6 +15,7 @@ type actor struct {
 	state   string // empty before the first start
 	run     *modelRun
 	startID string
+	restart int // the number of the Restart behind the run, or 0
 	inbox   []string
 	callers []*task
 	// hasParent says that a parent has begun the run, and so may undo its steps.
@@ -35,7 +36,7 @@ func (a *actor) waitsFor(e effect) bool {
 }
 
 func (a *actor) begin(seed Seed) {
-	a.run, a.state, a.needsForce = &modelRun{actor: a, version: a.version, seed: seed, books: newBooks()}, wire.Running, false
+	a.run, a.state, a.needsForce = &modelRun{actor: a, version: a.version, seed: seed, books: newBooks(a.restart)}, wire.Running, false
 	a.run.start()
 }
 

@@ -10,7 +10,8 @@ import (
 
 // books are what the bank knows of one run, through all its retries.
 type books struct {
-	keys map[string][]string // by request
+	restart int                 // that of the actor when the run began
+	keys    map[string][]string // by request
 	// A request may have one key for each time that the code makes it, and one for each new key that an
 	// operator has asked for.
 	most, renewed map[string]int
@@ -22,8 +23,8 @@ type books struct {
 	paidLate map[string]bool
 }
 
-func newBooks() *books {
-	return &books{map[string][]string{}, map[string]int{}, map[string]int{}, map[string]bool{}, map[string]bool{}, map[string]bool{}}
+func newBooks(restart int) *books {
+	return &books{restart, map[string][]string{}, map[string]int{}, map[string]int{}, map[string]bool{}, map[string]bool{}, map[string]bool{}}
 }
 
 func (t *task) request() string { return t.kind + " " + t.text }
@@ -94,6 +95,9 @@ func (r *modelRun) audit() error {
 			return fmt.Errorf("%q is done twice: it has %d keys", request, len(keys))
 		}
 	}
+	if r.hasEnded && r.err == nil {
+		return r.auditWork()
+	}
 	if !r.hasUndoneAll {
 		return nil
 	}
@@ -102,6 +106,16 @@ func (r *modelRun) audit() error {
 	}
 	if i := slices.IndexFunc(payments, func(what string) bool { return b.paid[what] && !b.paidLate[what] }); i >= 0 {
 		return fmt.Errorf("%s stays paid: the bank has answered its refund from the cache", payments[i])
+	}
+	return nil
+}
+
+// auditWork checks a run that is done. What it takes for paid, the bank must have, and not have refunded.
+func (r *modelRun) auditWork() error {
+	for _, t := range r.results {
+		if what, is := strings.CutPrefix(t.text, "pay "); is && t.err == nil && !r.books.paid[what] {
+			return fmt.Errorf("the run is done, and %s is not paid", what)
+		}
 	}
 	return nil
 }

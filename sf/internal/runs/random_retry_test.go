@@ -1,13 +1,14 @@
 package runs_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
 	wire "github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 )
 
-// This file plays the operator who retries runs, and compares each retry with what PlanRetry announces.
+// This file plays the operator who retries and restarts runs, and compares each retry with what PlanRetry announces.
 
 func (w *world) anyRetry(s *site) (wire.Retry, *wire.Journal) {
 	history := s.stored(true).History
@@ -19,18 +20,23 @@ func (w *world) anyRetry(s *site) (wire.Retry, *wire.Journal) {
 	return retry, history
 }
 
-// retry reports whether it has sent a Retry.
+// retry reports whether it has sent a Retry or a Restart.
 func (w *world) retry(s *site) bool {
 	if w.retries == 0 || s.state != wire.Failed && s.state != wire.Cancelled || slices.ContainsFunc(s.queue, func(m message) bool { return m.mayRetry }) {
 		return false
 	}
 	w.retries--
 	retry, _ := w.anyRetry(s)
-	m := w.fromOutside(jsonOf(wire.RetryType, retry), func() { w.retryModel(s, retry) })
+	value, model := jsonOf(wire.RetryType, retry), func() { w.retryModel(s, retry) }
+	if w.oneIn(3) {
+		value = jsonOf(wire.RestartType, wire.Restart{Run: retry.Run, Epoch: retry.Epoch, Force: retry.Force})
+		model = func() { w.restartModel(s, retry.Force) }
+	}
+	m := w.fromOutside(value, model)
 	m.mayRetry = true
 	s.queue = slices.Insert(s.queue, 0, m)
 	if w.count("repeated Retries", w.oneIn(3)) { // It names the epoch, so the second one does nothing.
-		w.attempts = append(w.attempts, &pending{site: s, reply: w.fromOutside(jsonOf(wire.RetryType, retry), func() {})})
+		w.attempts = append(w.attempts, &pending{site: s, reply: w.fromOutside(value, func() {})})
 	}
 	return true
 }
@@ -58,8 +64,9 @@ func (w *world) retryModel(s *site, retry wire.Retry) {
 	if history.End.Cancel != s.needsForce {
 		w.fatalf("the history says that a Cancel has come: %t", history.End.Cancel)
 	}
+	isKeptUndo := func(t *task) bool { return t.in.undoes && t.began < rewind.cut }
 	if w.count("retries that need force", !retry.Force && s.needsForce) ||
-		w.count("retries past compensations", len(plan.Undone) > 0 && (from < 0 || !s.run.tasks[from].in.undoes)) {
+		w.count("retries past compensations", len(plan.Undone) > 0 && !slices.ContainsFunc(s.run.tasks, isKeptUndo)) {
 		return
 	}
 	w.count("retries", true)
@@ -81,15 +88,34 @@ func (w *world) retryModel(s *site, retry wire.Retry) {
 	s.retry(rewind)
 }
 
+func (w *world) restartModel(s *site, force bool) {
+	if !w.count("restarts that need force", !force && (s.needsForce || s.hasFailedToUndo())) {
+		w.count("restarts", true)
+		w.restarts++
+		s.restart = w.restarts
+		s.begin(s.run.seed)
+	}
+}
+
+func (s *site) hasFailedToUndo() bool {
+	history := s.stored(true).History
+	return history != nil && len(history.PlanRestart().NotUndone) > 0
+}
+
 // startChild is what the start of a parent's task does in the model.
 func (w *world) startChild(s *site, parent *task, isParentRetried bool) {
+	restart := parent.in.run.books.restart
+	isAnew := restart != 0 && restart != s.restart && s.startID != parent.key
 	switch hasFailed := s.state == wire.Failed; {
+	case isAnew && (s.isRunning() || s.hasFailedToUndo()):
+		s.effects = append(s.effects, effect{text: fmt.Sprintln("reply", "", errPlain), task: parent})
+		return
 	case hasFailed && s.startID == parent.key:
 		if w.count("children that are retried with their parents", isParentRetried) {
 			w.retryModel(s, wire.Retry{})
 		}
-	case s.state == "" || w.count("children that run again", hasFailed && parent.isAgain):
-		s.startID, s.inbox, s.hasParent = parent.key, nil, true
+	case s.state == "" || w.count("children that are restarted with their parents", isAnew) || w.count("children that run again", hasFailed && parent.isAgain):
+		s.startID, s.inbox, s.hasParent, s.restart = parent.key, nil, true, restart
 		s.begin(parent.seed)
 	}
 	s.join(parent)

@@ -29,12 +29,15 @@ var (
 )
 
 // TestRandomWorkflowsAgreeWithAModel runs random programs on two servers, through failures, cancellations,
-// retries and deployments. Each committed call must have the effects that the model has, each retry must
+// retries, restarts and deployments. Each committed call must have the effects that the model has, each retry must
 // do what PlanRetry has announced, and the books of the bank must balance.
 func TestRandomWorkflowsAgreeWithAModel(t *testing.T) {
 	seen := map[string]int{}
+	seeds := []uint64{1275}
 	for i := range *seedCount {
-		seed := *firstSeed + i
+		seeds = append(seeds, *firstSeed+i)
+	}
+	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { newWorld(t, seed, seen).play() })
 	}
 	for _, what := range slices.Sorted(maps.Keys(seen)) {
@@ -61,6 +64,7 @@ type world struct {
 	specs    map[string]string
 	sites    []*site
 	messages int
+	restarts int
 
 	attempts, timers []*pending
 	bank             bank

@@ -82,6 +82,7 @@ func (a *address) takeRestart(m statefun.Message) error {
 	// With the name of the first run, the list of runs and a retried parent take it for the same job.
 	run := digest(fmt.Sprintf("%s@%d", h.Run, h.Epoch), 12)
 	j := &journal{Run: run, First: cmp.Or(h.First, h.Run), Epoch: h.Epoch + 1, Asked: h.Asked, Alike: h.Alike, Start: h.Start, Anew: run}
+	j.Waiting = h.Waiting // Its parent may join it again, and undo its steps.
 	if err := a.begin(j); err != nil {
 		return err
 	}
