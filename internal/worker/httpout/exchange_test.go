@@ -319,6 +319,19 @@ func TestARunWhoseStepKeepsFailingIsATroubleWhileOthersSucceed(t *testing.T) {
 	})
 }
 
+func TestARunThatKeepsFailingIsATroubleThroughLongPauses(t *testing.T) {
+	withStep(t, whole(200, `{"took":1,"error":"KeyError: x"}`), func(l *stepLab) {
+		for range lastingAttempts {
+			l.expect("troubles of a few failures", l.troubles(), "")
+			l.send("poison", stepRequest)
+			pass(10 * time.Minute)
+		}
+		l.expect("troubles in its pause", l.troubles(), "step-fails: KeyError: x")
+		pass(15 * time.Minute)
+		l.expect("troubles when no attempt has come", l.troubles(), "")
+	})
+}
+
 func TestAGatewayThatHoldsAnswersIsNamedAndNotTrusted(t *testing.T) {
 	const report = `{"took":20000,"value":1}`
 	withStep(t, func(w http.ResponseWriter, r *http.Request) {

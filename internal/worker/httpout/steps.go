@@ -52,22 +52,33 @@ const (
 type stepHistory struct {
 	attempts map[stepKind]prometheus.Counter
 	underWay map[*run]struct{}
-	failing  streak            // the failures and refusals since the last result
-	ofRuns   map[string]streak // likewise, by the id of the run
-	shared   streak            // the refusals by other code of the same version
-	timed    bool              // an attempt has run to its end
-	slowAt   time.Time         // when the last slow attempt ended
+	failing  streak               // the failures and refusals since the last result
+	ofRuns   map[string]runStreak // likewise, by the id of the run
+	shared   streak               // the refusals by other code of the same version
+	timed    bool                 // an attempt has run to its end
+	slowAt   time.Time            // when the last slow attempt ended
 
 	gatewayHolds atomic.Bool // the head of the last long attempt came with its report
 	held         streak      // those attempts, and the losses after a probe that was held back
 	streamedAt   time.Time   // when the last attempt ended whose head came early
 }
 
+// A runStreak has the failures of one run, whose pauses the worker does not know.
+type runStreak struct {
+	streak
+	pause time.Duration // between its last two failures
+}
+
+// mayGoOn reports whether the next attempt can still come. A pause is at most twice the one before.
+func (f *runStreak) mayGoOn(now time.Time) bool {
+	return now.Sub(f.latest) < max(stepFailedLately, 2*f.pause+time.Minute)
+}
+
 // IsStep reports whether the egress has the name that the SDKs give that of a step.
 func (s *Service) IsStep() bool { return strings.HasPrefix(s.Egress.ID.Name, "step.") }
 
 func (s *Service) newStepHistory() *stepHistory {
-	h := &stepHistory{attempts: map[stepKind]prometheus.Counter{}, underWay: map[*run]struct{}{}, ofRuns: map[string]streak{}}
+	h := &stepHistory{attempts: map[stepKind]prometheus.Counter{}, underWay: map[*run]struct{}{}, ofRuns: map[string]runStreak{}}
 	for _, kind := range stepKinds { // An alert sees the first failure only if the series had a 0 before.
 		h.attempts[kind] = s.Metrics.steps.WithLabelValues(s.Egress.ID.String(), string(kind))
 	}
@@ -161,6 +172,9 @@ func (h *stepHistory) finished(from string, o *outcome, now time.Time) {
 	case stepError, stepRefused, stepLost:
 		h.failing.extend(o, now)
 		if f, isWatched := h.ofRuns[from]; isWatched || len(h.ofRuns) < watchedRuns {
+			if isWatched {
+				f.pause = now.Sub(f.latest)
+			}
 			f.extend(o, now)
 			h.ofRuns[from] = f
 		}
@@ -174,15 +188,19 @@ func (h *stepHistory) troubles(found map[Reason]Trouble, now time.Time) {
 		found[ReasonStepRefused] = Trouble{Since: f.since, Requests: f.requests, Detail: f.last.why}
 	}
 	f := h.failing
+	if now.Sub(f.latest) >= stepFailedLately {
+		f = streak{}
+	}
+	isFull := len(h.ofRuns) == watchedRuns
 	for from, own := range h.ofRuns { // Without a limit of attempts, nothing else tells of a run that fails alone.
 		switch {
-		case now.Sub(own.latest) >= stepFailedLately:
+		case !own.mayGoOn(now) && isFull: // Otherwise it stays, because a first pause can have any length.
 			delete(h.ofRuns, from)
-		case own.requests >= lastingAttempts && (f.requests < failedAttempts || own.since.Before(f.since)):
-			f = own
+		case own.mayGoOn(now) && own.requests >= lastingAttempts && (f.requests < failedAttempts || own.since.Before(f.since)):
+			f = own.streak
 		}
 	}
-	if f.requests >= failedAttempts && now.Sub(f.since) >= moment && now.Sub(f.latest) < stepFailedLately {
+	if f.requests >= failedAttempts && now.Sub(f.since) >= moment {
 		reason := ReasonStepFails
 		if f.last.step.kind == stepRefused {
 			reason = ReasonStepRefused
