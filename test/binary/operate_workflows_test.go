@@ -166,6 +166,12 @@ func (s *orderShop) usesTheClient(t *testing.T) {
 	must(t, errors.Join(c.Cancel(ctx, "cancelled"), c.Cancel(ctx, "cancelled")))
 	_, err = c.Result(ctx, "cancelled")
 	expectOutcome(t, err, 422, workflow.ErrFailed, workflow.ErrCancelled)
+	expectOutcome(t, c.Restart(ctx, "o", ""), 409, sf.ErrRefused)
+	must(t, errors.Join(c.Restart(ctx, "cancelled", "r"), c.Restart(ctx, "cancelled", "r")))
+	expectOutcome(t, c.Restart(ctx, "cancelled", ""), 409, sf.ErrRefused) // The new run is under way.
+	must(t, c.Cancel(ctx, "cancelled"))
+	_, err = c.Result(ctx, "cancelled")
+	expectOutcome(t, err, 422, workflow.ErrFailed, workflow.ErrCancelled)
 
 	pings := workflow.Client[placeOrder, workflow.Done]{URL: c.URL, Workflow: "shop/ping"}
 	_, err = pings.Run(ctx, "p", placeOrder{})

@@ -10,9 +10,9 @@ from decimal import Decimal
 
 import pytest
 import statefun_kafka as sf
-from statefun_kafka.client import ClientError, Refused, RunCancelled
+from statefun_kafka.client import AsyncClient, ClientError, Refused, RunCancelled
 from statefun_kafka.testing.local import LocalWorker
-from statefun_kafka.workflow import Cancelled, Failed, Retry, Workflow
+from statefun_kafka.workflow import Cancelled, Failed, Restart, Result, Retry, Workflow
 
 app = sf.App("shop")
 
@@ -71,6 +71,22 @@ async def shout(wf: Workflow, text: str) -> str:
     return text.upper()
 
 
+keys = []
+
+
+@app.step
+def reserve() -> int:
+    keys.append(sf.step_key())
+    if len(keys) < 3:
+        raise Declined("sold out")
+    return len(set(keys))
+
+
+@app.workflow(web=[Place, Restart, Result])
+async def seat(wf: Workflow, place: Place) -> int:
+    return await wf.run(reserve)
+
+
 events = queue.Queue()
 
 
@@ -109,9 +125,14 @@ async def split(wf: Workflow, place: Place) -> list[Decimal]:
 
 
 @pytest.fixture(scope="module")
-def client():
-    with LocalWorker(app) as worker:
-        yield worker.client
+def worker():
+    with LocalWorker(app) as started:
+        yield started
+
+
+@pytest.fixture
+def client(worker):
+    return worker.client
 
 
 def refusal(action, *arguments, **options):
@@ -168,6 +189,22 @@ def test_the_ends_of_runs(client):
         cancelled.result()
     cancelled.cancel(again=False)
     assert [(each.id, each.reason) for each in client.runs(order, prefix="e-", state="failed")] == [("e-1", "no credit")]
+
+
+def test_a_failed_run_is_restarted_with_new_keys(client, worker):
+    async def restart():
+        async with AsyncClient(app, worker.url) as other:
+            await other.workflow(seat, "r").restart()
+
+    run = client.workflow(seat, "r")
+    assert refusal(run.restart) == 409
+    run.start(Place(1))
+    for again in (run.restart, lambda: asyncio.run(restart())):
+        with pytest.raises(Declined):
+            run.result()
+        again()
+    assert run.result() == 3
+    assert refusal(run.restart) == 409
 
 
 def test_a_saga_stops_a_step_and_then_undoes_it(client):

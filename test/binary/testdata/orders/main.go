@@ -74,7 +74,7 @@ func (*Ping) Run(*workflow.Context, Place) error { return nil }
 
 func main() {
 	worker.Main(sf.New("shop",
-		workflow.Func("order", Order{Charge: workflow.Do(charge), Ship: workflow.Act(ship)}, workflow.Web(), workflow.ReadStatus()),
+		workflow.Func("order", Order{Charge: workflow.Do(charge), Ship: workflow.Act(ship)}, workflow.Web(), workflow.ReadStatus(), sf.Web[workflow.Restart]{}),
 		workflow.Func("ping", Ping{}, workflow.Web()),
 	))
 }
