@@ -37,6 +37,9 @@ func (p *Plan) Create(ctx context.Context, cl *kgo.Client) error {
 	if err := p.createWanted(ctx, cl); err != nil {
 		return err
 	}
+	if err := p.keepDeadLetters(ctx, cl); err != nil {
+		return err
+	}
 	return p.createOptional(ctx, cl)
 }
 
