@@ -66,7 +66,7 @@ func (r *run) checkLanguage(ctx context.Context, language string) error {
 	err := errors.Join(
 		r.db.QueryRowContext(ctx, `SELECT count(*), count(DISTINCT n), count(*) - count(DISTINCT place),
 			(SELECT sum(records) FROM repeats WHERE sdk = $1),
-			(SELECT count(*) FROM statefun_written WHERE function_name = $1 || '/store' AND stop_offset > 0)
+			(SELECT count(*) FROM statefun_written WHERE function_name = $1 || '/store-' || $1 AND stop_offset > 0)
 			FROM orders WHERE sdk = $1`, language).Scan(&rows, &different, &reused, &repeated, &ranges),
 		audit.Application{Brokers: []string{r.kafka.Addr()}}.Read(ctx, language, func(*kgo.Record) { published++ }))
 	switch orders := r.produced.Load(); {

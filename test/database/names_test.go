@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"sync"
 	"testing"
 
@@ -62,6 +63,26 @@ func namesSideBySide(l lab) {
 	}
 	calls.Wait()
 	l.has("0 1 2")
+}
+
+// refusedAfterNamesake runs one statement of the refusal that follows the writes of old/store.
+func refusedAfterNamesake(l lab, statement string) {
+	l.call(l.store, firstTwo(), 200)
+	l.exec("UPDATE statefun_written SET function_name = 'old/store'")
+	refusal := l.call(l.store, request(place{offset: 1}, place{offset: 2}), 500)
+	l.has("0 1")
+	l.exec(regexp.MustCompile(statement).FindString(refusal))
+	l.call(l.store, request(place{offset: 1}, place{offset: 2}), 200)
+}
+
+func renamedApplication(l lab) {
+	refusedAfterNamesake(l, `UPDATE [^;]*`)
+	l.has("0 1 2")
+}
+
+func namesake(l lab) {
+	refusedAfterNamesake(l, `INSERT [^)]*\)`)
+	l.has("0 1 1 2")
 }
 
 func TestOnceTakesTurnsWithReleasedServers(t *testing.T) {

@@ -78,7 +78,7 @@ func TestOnce(t *testing.T) {
 			"kit": cutsAndRepeats, "ranges": gapsReplaysAndEpochs, "side by side": sideBySide, "rehearsal": rehearsal,
 			"savepoint": savepoint, "again": usedAgain, "invalid": invalid, "bulk": bulk, "left open": leftOpen,
 			"other names": otherNames, "other topics": otherTopics, "names side by side": namesSideBySide,
-			"two ingresses": twoIngresses,
+			"two ingresses": twoIngresses, "renamed application": renamedApplication, "namesake": namesake,
 		}
 		for name, habit := range badHabits() {
 			tests[name] = func(l lab) { writesNothing(l, habit) }

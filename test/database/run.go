@@ -105,7 +105,7 @@ func (r *run) replay(ctx context.Context) error {
 		return err
 	}
 	for _, language := range languages {
-		cmd := exec.CommandContext(ctx, r.path("statefun-kafka"), "replay", "--function", language+"/store", "--yes", "--admin", r.running["worker-0"].Admin())
+		cmd := exec.CommandContext(ctx, r.path("statefun-kafka"), "replay", "--function", language+"/store-"+language, "--yes", "--admin", r.running["worker-0"].Admin())
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("replay the dead letter of %s: %w\n%s", language, err, out)
 		}

@@ -46,8 +46,8 @@ spec:
     - topic: orders
       valueType: shop/Order
       valueFormat: json
-      targets: [python/store, go/store]
-      batches: [{function: python/store, size: 200}, {function: go/store, size: 150, wait: 50ms}]
+      targets: [python/store-python, go/store-go]
+      batches: [{function: python/store-python, size: 200}, {function: go/store-go, size: 150, wait: 50ms}]
 `
 
 // A site is Kafka, PostgreSQL, a server for each language, and two workers.

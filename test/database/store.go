@@ -43,7 +43,7 @@ func serve(ctx context.Context, addr string) error {
 				return insertOrders(tx, fresh, len(records)-len(fresh))
 			})
 		},
-	}.Function("go/store"))
+	}.Function("go/store-go"))
 }
 
 func insertOrders(tx statefun.Tx, fresh []statefun.Record[order], repeated int) error {

@@ -3,6 +3,7 @@ package once
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 )
@@ -16,6 +17,9 @@ const (
 	readRanges = "SELECT leader_epoch, start_offset, stop_offset FROM " + nearRanges
 	takeRanges = "DELETE FROM " + nearRanges + " RETURNING leader_epoch, start_offset, stop_offset"
 	findMark   = "SELECT topic FROM statefun_written WHERE " + ofSource + " AND stop_offset = $5"
+	hasWritten = "SELECT topic FROM statefun_written WHERE function_name = $1 AND topic_id = $2 AND stop_offset >= 0 LIMIT 1"
+	// No topic has a space.
+	haveWritten = "SELECT DISTINCT function_name || ' ' || topic FROM statefun_written WHERE topic_id = $1 AND stop_offset > 0 ORDER BY 1"
 	// This takes one step in the index for each name. DISTINCT would read all ranges of the function.
 	topicNames = `WITH RECURSIVE names (name) AS (
     SELECT min(topic) FROM statefun_written WHERE function_name = $1
@@ -87,6 +91,9 @@ func (b *Batch) claim(ctx context.Context, s session) (missing []int, err error)
 		}
 	}
 	epochs, err := b.takeNear(ctx, s)
+	if err == nil && len(epochs) == 0 {
+		err = b.refuseNamesake(ctx, s)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -103,6 +110,27 @@ func (b *Batch) claim(ctx context.Context, s session) (missing []int, err error)
 		}
 	}
 	return missing, nil
+}
+
+// refuseNamesake stops the first write of a topic that a function of the same name in another
+// application has written. A renamed application reads its topics again, and only the operator knows
+// whether the sink is new.
+func (b *Batch) refuseNamesake(ctx context.Context, s session) error {
+	if own, err := column(ctx, s, hasWritten, b.Function, b.TopicID); err != nil || len(own) > 0 {
+		return err
+	}
+	writers, err := column(ctx, s, haveWritten, b.TopicID)
+	for _, writer := range writers {
+		space := strings.LastIndexByte(writer, ' ')
+		other, topic := writer[:space], topicOf(writer[space+1:])
+		if path.Base(other) == path.Base(b.Function) && topic == topicOf(b.Topic) {
+			return fmt.Errorf("Once could write %[1]s twice, because %[2]s has written it: see docs/reference/once.md#a-renamed-application. "+
+				"If %[3]s is the same sink, run UPDATE statefun_written SET function_name = '%[3]s' WHERE function_name = '%[2]s'; "+
+				"if it fills other tables, run INSERT INTO statefun_written VALUES ('%[3]s', '', '%[4]s', -1, -1, 0, 0)",
+				topic, other, b.Function, b.TopicID)
+		}
+	}
+	return err
 }
 
 func (b *Batch) insert(ctx context.Context, s session, epoch int64, r ranges) error {

@@ -41,6 +41,8 @@ _NAMES = """WITH RECURSIVE names (name) AS (
 # such name can cover records of another, also after an ingress is removed, so no ranges of that partition are copied any more.
 _KEPT_APART = -2
 _MARK = f"SELECT 1 FROM statefun_written WHERE {_PARTITION} AND stop_offset = {_KEPT_APART}"
+_HAS_WRITTEN = "SELECT 1 FROM statefun_written WHERE function_name = ? AND topic_id = ? AND stop_offset >= 0 LIMIT 1"
+_HAVE_WRITTEN = "SELECT DISTINCT function_name, topic FROM statefun_written WHERE topic_id = ? AND stop_offset > 0 ORDER BY 1"
 _UNKNOWN_EPOCH = -1  # of a record that was stored without its epoch, as a waiting message or a dead letter
 
 # IF NOT EXISTS alone races, and needs the right to create even if the table exists.
@@ -361,6 +363,8 @@ def _claim_of(run: _Run, function: str, origin: Origin, records: list[Record[Any
     near = min([each.offset - each._gap for each in records]), max([each.offset for each in records]) + 1
     marks: list[_Statement] = [(_LOCK, (*partition, -1, -1, _KEPT_APART))] if ingresses > 1 else []
     names, ranges, *_ = run([(_NAMES, (function, function)), (_TAKE, (*partition, *near)), *marks])
+    if not ranges:
+        _refuse_namesake(run, function, origin)
     written: dict[int, list[int]] = {origin.epoch: []}
     for epoch, start, stop in sorted(ranges):
         written.setdefault(epoch, []).extend((start, stop))
@@ -377,6 +381,21 @@ def _claim_of(run: _Run, function: str, origin: Origin, records: list[Record[Any
     new = [each for each in records if _add(own, each)]
     run([(_INSERT, (*partition, epoch, *bounds[at : at + 2])) for epoch, bounds in written.items() for at in range(0, len(bounds), 2)])
     return new
+
+
+def _refuse_namesake(run: _Run, function: str, origin: Origin) -> None:
+    """A renamed application reads its topics again, and its functions have new names. Only the operator knows whether the sink is new."""
+    if run([(_HAS_WRITTEN, (function, origin.topic_id))])[0]:
+        return
+    topic, short = _topic_of(origin.source), function.rpartition("/")[2]
+    for other, name in run([(_HAVE_WRITTEN, (origin.topic_id,))])[0]:
+        if other.rpartition("/")[2] == short and _topic_of(name) == topic:
+            raise RuntimeError(
+                f"once could write {topic} twice, because {other} has written it: see docs/reference/once.md#a-renamed-application. "
+                f"If {function} is the same sink, run UPDATE statefun_written SET function_name = '{function}' "
+                f"WHERE function_name = '{other}'; if it fills other tables, "
+                f"run INSERT INTO statefun_written VALUES ('{function}', '', '{origin.topic_id}', -1, -1, 0, 0)"
+            )
 
 
 def _under_other_names(run: _Run, partition: _Partition, names: list[str], near: tuple[int, int]) -> list[Any]:
