@@ -273,14 +273,19 @@ def test_a_topic_that_says_what_it_reaches_has_no_ways():
     assert ways_of(function("second", "pass", "topic=sf.Topic('payments', reaches=['order'])"), "ctx.forward(relay, 'x')") == {}
 
 
-def test_a_trace_that_is_given_up_is_named(caplog):
-    walk = "".join(f"m = m.{name}; " for name in "abcdefgh")
-    reached(function("tree", walk + "m.visit()") + function("declared", walk + "ctx.send(m.to, m.id, 1)", "sends_to=[]"), "pass")
-    assert caplog.messages == []
-    reached(function("maze", walk + "ctx.send(m.to, m.id, 1)"), "pass")
-    (warning,) = caplog.messages
-    assert "t/maze" in warning
-    assert "sends_to=" in warning
+@pytest.mark.parametrize(
+    "body",
+    [
+        "ctx.send(f't/{m.kind}', m.order, m)",
+        "ctx.send(m.reply_to.function, m.order, m)",
+        "print(ctx.caller); ctx.send(m.to, m.order, m)",
+        "".join(f"m = m.{name}; " for name in "abcdefgh") + "ctx.send(m.to, m.id, 1)",
+    ],
+)
+def test_all_timers_wait_for_a_function_whose_receivers_are_unknown(body):
+    timed = function("deadline", "ctx.send(deadline, ctx.id, m, after=m.delay)")
+    assert reached(timed, body) == ["t/deadline"]
+    assert reached(timed + function("router", body, "sends_to=[]"), "ctx.forward(router, 'x')") == ["t/router"]
 
 
 def test_a_variable_that_changes_may_be_another_id():

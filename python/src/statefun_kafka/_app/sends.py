@@ -21,6 +21,8 @@ class Sends:
         """Whether the function sends to other addresses of itself."""
         self.to_computed = False
         """Whether it sends to a function that it takes from elsewhere, such as a state or a message."""
+        self.to_computed_name = False
+        """Whether such a function is no part of an address, and so may be another than a caller that was kept."""
         self.timers: set[str] = set()
         """The functions to which it sends delayed messages."""
         self.delays = False
@@ -62,6 +64,7 @@ class Sends:
                 self.replies = True
             elif name is None and self._is_of_context(callee, method):
                 self.to_computed = True
+                self.to_computed_name |= to.names[-1] != "function"
 
     def _name(self, path: Path) -> str | None:
         owner = self._flow.constant(path._replace(names=path.names[:-1])) if path.names[-1] == "name" else None
