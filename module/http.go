@@ -79,7 +79,7 @@ type HTTPFunction struct {
 	Read []string
 	// Answer says that the client waits for an answer of the function, not only for the commit of its message.
 	Answer bool
-	// Types are the message types that clients may send, ValueType first. Without any, clients may send every type.
+	// Types are the message types that clients may send, ValueType first.
 	Types []string
 	// Headers and Query name the request headers and the query parameters that reach the function. A name that ends with a star stands
 	// for all names that begin like it, except for those of secrets.

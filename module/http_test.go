@@ -104,8 +104,8 @@ spec:
 	want := HTTPIngress{
 		Listen: ":8080", TLSCert: "cert.pem", TLSKey: "key.pem", Tokens: "tokens", KeepAnswers: 48 * time.Hour, MaxBodyBytes: 3 << 10, MaxOpen: 4,
 		Position: Position{"module.yaml", 3, 11}, Functions: []HTTPFunction{
-			{Function: protocol.TypeName{Namespace: "tail", Name: "f"}, ValueType: "tail/v", Position: Position{"module.yaml", 8, 18}},
-			{Function: protocol.TypeName{Namespace: "tail", Name: "g"}, ValueType: "tail/v", Answer: true, Position: Position{"module.yaml", 9, 18}},
+			{Function: protocol.TypeName{Namespace: "tail", Name: "f"}, ValueType: "tail/v", Types: []string{"tail/v"}, Position: Position{"module.yaml", 8, 18}},
+			{Function: protocol.TypeName{Namespace: "tail", Name: "g"}, ValueType: "tail/v", Answer: true, Types: []string{"tail/v"}, Position: Position{"module.yaml", 9, 18}},
 		},
 	}
 	if !reflect.DeepEqual(got, want) {

@@ -94,10 +94,9 @@ func (r *reader) httpFunctions(o *object) []HTTPFunction {
 	return list
 }
 
-// clientTypes reads the message types that clients may send to a function. It returns none if they may send every type, which only a function
-// that needs a token and lacks the key allows.
+// clientTypes reads the message types that clients may send to a function. It returns none if they only read.
 func clientTypes(o *object, f *HTTPFunction) []string {
-	if !o.has("types") && !f.Anonymous && f.ValueType != protocol.WebRequestType || f.ValueType == "" {
+	if f.ValueType == "" {
 		return nil
 	}
 	types := []string{f.ValueType}
@@ -160,8 +159,7 @@ func parseFunction(s string) (Pattern, error) {
 	return p, err
 }
 
-// checkHTTPFunctions warns of functions of web clients that no endpoint serves, as checkTargets does of those of topics, and of functions that take
-// every type from clients.
+// checkHTTPFunctions warns of functions of web clients that no endpoint serves, as checkTargets does of those of topics.
 func (r *reader) checkHTTPFunctions(patterns []string) {
 	for i := range r.module.HTTPIngresses {
 		in := &r.module.HTTPIngresses[i]
@@ -169,9 +167,6 @@ func (r *reader) checkHTTPFunctions(patterns []string) {
 			if !r.serves(f.Function) {
 				r.warn(f.Position, fmt.Sprintf("no endpoint serves function %s: the HTTP ingress on %s refuses requests to it", f.Function, in.Listen),
 					r.nearest(f.Function.String(), patterns))
-			} else if len(f.Types) == 0 && f.ValueType != "" {
-				r.warn(f.Position, fmt.Sprintf("web clients can send function %s messages of any type, also those that are meant to come from other functions, "+
-					"and PUT without a key, which counts twice if it is repeated", f.Function), fmt.Sprintf("add types: [%s]", f.ValueType))
 			}
 		}
 	}

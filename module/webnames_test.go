@@ -14,7 +14,7 @@ func webFunction(keys string) string {
 
 func TestTheTypesThatClientsMaySend(t *testing.T) {
 	for keys, want := range map[string][]string{
-		"valueType: tail/v":                                  nil,
+		"valueType: tail/v":                                  {"tail/v"},
 		"valueType: tail/v, types: []":                       {"tail/v"},
 		"valueType: tail/v, types: [tail/w, tail/v, tail/w]": {"tail/v", "tail/w"},
 		"valueType: tail/v, anonymous: true":                 {"tail/v"},
@@ -23,9 +23,6 @@ func TestTheTypesThatClientsMaySend(t *testing.T) {
 		m := mustLoad(t, webFunction(keys))
 		if got := m.HTTPIngresses[0].Functions[0].Types; !slices.Equal(got, want) {
 			t.Errorf("%s: the types are %q, want %q", keys, got, want)
-		}
-		if warned := strings.Contains(lines(m.Warnings), "(add types: [tail/v])"); warned != (want == nil) {
-			t.Errorf("%s: the warnings are %q", keys, lines(m.Warnings))
 		}
 	}
 }

@@ -110,7 +110,7 @@ func ingress() module.HTTPIngress {
 	return module.HTTPIngress{
 		Position: module.Position{File: "shop.yaml", Line: 7}, Listen: "127.0.0.1:0", Wait: 30 * time.Second, KeepAnswers: time.Hour, MaxBodyBytes: 1000, MaxOpen: 100,
 		Functions: []module.HTTPFunction{
-			{Function: account, ValueType: "shop/Pay", Answer: true},
+			{Function: account, ValueType: "shop/Pay", Answer: true, Types: []string{"shop/PayV2", "shop/Refund", protocol.TypeString, protocol.TypeInt}},
 			{Function: protocol.TypeName{Namespace: "shop", Name: "log"}, ValueType: "shop/Line"},
 			{Function: protocol.TypeName{Namespace: "shop", Name: "gone"}, ValueType: "shop/Line"},
 		},

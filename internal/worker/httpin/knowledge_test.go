@@ -313,6 +313,7 @@ func TestRequestsGoOnWhileTheValueTypeChangesFromWorkerToWorker(t *testing.T) {
 	inBubble(t, func(_ *testing.T, a *application, w *fake) {
 		b := a.join("b", nil)
 		w.serve(":1", "shop/PayV2")
+		w.servers[0].Functions[0].Types = []string{"shop/PayV2", "shop/Pay"}
 		w.function = func(w *fake, m message) { w.send(*m.caller, "shop/Paid", m.typename) }
 		b.request("POST", pay, `1`).gets(200, "shop/Pay")
 

@@ -208,7 +208,7 @@ func idempotencyKey(r *http.Request, function *module.HTTPFunction) (string, err
 	}
 	all := r.Header.Values(name)
 	switch {
-	case len(all) == 0 && r.Method == http.MethodPut && len(function.Types) > 0: // without types, the clients of StateFun's playground must work
+	case len(all) == 0 && r.Method == http.MethodPut:
 		return "", errors.New("PUT needs an Idempotency-Key, because clients and proxies repeat it by themselves: send a key, or use POST")
 	case len(all) == 0:
 		return "", nil

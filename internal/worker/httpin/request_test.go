@@ -51,7 +51,8 @@ func TestWhatAFunctionGets(t *testing.T) {
 				t.Errorf("%s %s: the function got %+v", c.kind, c.body, got)
 			}
 		}
-		w.request("PUT", pay, `1`).gets(200, "1")
+		w.request("PUT", pay, `1`).gets(400, "PUT needs an Idempotency-Key")
+		w.request("POST", "/shop/log/a", `1`, "Content-Type", "application/vnd.shop/Refund").gets(415, "")
 	})
 }
 

@@ -49,7 +49,7 @@ func checkType(name protocol.TypeName, f *module.HTTPFunction) error {
 	switch {
 	case name.Namespace == protocol.HTTPNamespace:
 		return fmt.Errorf("a value of type %.100s comes from the worker only, for example as the answer of a service", name)
-	case len(f.Types) > 0 && !slices.Contains(f.Types, name.String()):
+	case name.String() != f.ValueType && !slices.Contains(f.Types, name.String()):
 		return fmt.Errorf("web clients cannot send a value of type %.100q to this function: "+
 			"add it to types in the module's HTTP ingress, or in Python to web=[…], or in Go as a further sf.Web", name.String())
 	}
