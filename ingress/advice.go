@@ -1,9 +1,7 @@
 package ingress
 
 import (
-	"bytes"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -20,18 +18,16 @@ type advice struct {
 	give       func(about, advice string)
 	key, value atomic.Bool // whether there may still be something to say
 	fields     atomic.Bool // the same about fields that a schema does not have
-	ids, types atomic.Bool // the same about ids from a field, and about types that are skipped
+	ids, types atomic.Bool // the same about ids from a field, and about records that name no type
 	simple     bool        // some values have one of the SDKs' types
-	taken      [][]byte    // the types that are not skipped, as records name them
 
 	ignoresKeys bool // a route chooses the ids, so the key need not be one
 
 	untyped atomic.Int64 // counts the records that name no type
 	records atomic.Int64 // counts the records that have become messages
 
-	placeholders atomic.Bool // whether to look for Debezium's placeholder
-	times        atomic.Bool // whether to look for Debezium's times in a schema of the registry
-	given        sync.Map    // the subjects of once
+	times atomic.Bool // whether to look for Debezium's times in a schema of the registry
+	given sync.Map    // the subjects of once
 }
 
 // The subjects of advice.
@@ -51,17 +47,8 @@ func (d *Decoder) Advise(give func(about, advice string)) {
 	d.advice.fields.Store(d.topic.Format.Value == module.ValueRegistry)
 	d.advice.simple = slices.ContainsFunc(d.topic.ValueTypes(), protocol.IsSimpleType)
 	d.advice.times.Store(true)
-	switch format := d.topic.Format; format.Value {
-	case module.ValueConnectJSON, module.ValueRegistry:
-		d.advice.placeholders.Store(true)
-	case module.ValueJSON:
-		d.advice.placeholders.Store(format.Key == module.KeyConnectJSON || format.Key == module.KeyConnectDecimals)
-	}
 	d.advice.ids.Store(true)
 	d.advice.types.Store(true)
-	for _, word := range slices.Sorted(maps.Keys(d.topic.Types)) {
-		d.advice.taken = append(d.advice.taken, []byte(word))
-	}
 }
 
 // look looks at a record that has become a message.
@@ -108,17 +95,6 @@ func (a *advice) lookAtSchema(s *knownSchema) {
 	if field := s.UnknownField(); field != "" && a.fields.Swap(false) {
 		a.give(AboutValues, fmt.Sprintf("a value has %s, which its schema %s does not have. Functions do not get such fields, and cannot pass them on: "+
 			"let the producer register the schema that it writes with, or set valueType to %s* to get the whole message", field, s.id, module.ProtobufTypes))
-	}
-}
-
-// lookAtSkipped looks at the type of a record that is skipped, which may be another spelling of a type that is wanted.
-func (a *advice) lookAtSkipped(r *kgo.Record, word []byte) {
-	bare := bytes.TrimFunc(word, func(c rune) bool { return c == ' ' || c == '"' })
-	for _, taken := range a.taken {
-		if len(bare) == len(taken) && bytes.EqualFold(bare, taken) && a.types.Swap(false) {
-			a.give(aboutTypes, fmt.Sprintf("the record of partition %d offset %d is skipped, because its type is %.100q and types of the topic has only %q: "+
-				"add that spelling if it means the same", r.Partition, r.Offset, word, taken))
-		}
 	}
 }
 

@@ -14,7 +14,6 @@ import (
 const (
 	aboutTimes       = "times"
 	aboutJSONColumns = "JSON columns"
-	aboutLongColumns = "long columns"
 	aboutNulls       = "nulls"
 )
 
@@ -24,12 +23,7 @@ const (
 )
 
 // lookAtConnect looks for what Kafka Connect has written and the formats of the topic do not read.
-// The value is that of the message.
-func (a *advice) lookAtConnect(t *module.IngressTopic, r *kgo.Record, value []byte) {
-	if a.placeholders.Load() && connectjson.HasPlaceholder(value) && a.placeholders.Swap(false) {
-		a.once(aboutLongColumns, r, "has Debezium's placeholder __debezium_unavailable_value for an unchanged long column, and the function gets it as data: "+
-			"set REPLICA IDENTITY FULL for the table or, if the records are JSON with schemas, "+useDebezium)
-	}
+func (a *advice) lookAtConnect(t *module.IngressTopic, r *kgo.Record) {
 	if a.give == nil || !isSample(&a.records) {
 		return
 	}

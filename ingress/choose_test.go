@@ -143,7 +143,8 @@ func TestTheIDComesFromAFieldOfASchema(t *testing.T) {
 func mixedTopic(from module.RecordPart, format module.ValueFormat) module.IngressTopic {
 	return module.IngressTopic{
 		ID: module.RecordPart{Field: "id"}, TypeFrom: from, Types: map[string]string{"placed": "a/Placed", "2": "a/Two", "true": "a/True"},
-		Format: module.Format{Value: format},
+		OtherTypes: module.OtherTypesSkip,
+		Format:     module.Format{Value: format},
 	}
 }
 
@@ -159,7 +160,7 @@ func TestAFieldChoosesTheType(t *testing.T) {
 	} {
 		expectOutcome(t, d, keyless(value), want)
 	}
-	if skipped != 2 || !strings.Contains(advice, `"PLACED"`) {
+	if skipped != 2 || advice != "" {
 		t.Errorf("%d records are counted as skipped, with the advice %q", skipped, advice)
 	}
 	foreign := keyless(`{"type":"viewed"}`)
@@ -213,7 +214,8 @@ func TestAnIDOrATypeThatIsProbablyMisreadGetsAdvice(t *testing.T) {
 func TestChangeEventsAreReadOrRefusedByName(t *testing.T) {
 	topic := module.IngressTopic{
 		ID: module.RecordPart{KeyField: "id"}, TypeFrom: module.RecordPart{Field: "op"}, Types: map[string]string{"c": "a/Row", "d": "a/Gone"}, ValueType: "a/None",
-		Format: module.Format{Key: module.KeyConnectJSON, Value: module.ValueConnectJSON}, Tombstones: module.TombstonesNull,
+		OtherTypes: module.OtherTypesSkip,
+		Format:     module.Format{Key: module.KeyConnectJSON, Value: module.ValueConnectJSON}, Tombstones: module.TombstonesNull,
 	}
 	d, key, deletion := decoderFor(topic), []byte(`{"payload":{"id":7},"schema":{}}`), []byte(`{"payload":{"after":null,"before":{"id":7},"op":"d"},"schema":{}}`)
 	expectOutcome(t, d, record(key, deletion), "7 a/Gone")

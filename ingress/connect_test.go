@@ -29,7 +29,6 @@ func TestAFormatThatMisreadsKafkaConnectIsNamedOnce(t *testing.T) {
 		{"connect-json", "connect-json", day, plain, "a time in the field c of its key"},
 		{"", "connect-json", "k", day, "without its unit"},
 		{"", "connect-json", "k", connectRow(`"name":"io.debezium.data.Json"`, `"1"`), "JSON in the field c"},
-		{"", "connect-json", "k", `{"c":"__debezium_unavailable_value"}`, "REPLICA IDENTITY FULL"},
 		{"", "debezium", decimal, day, ""},
 		{"", "debezium", `{"c":1}`, day, "key.converter.schemas.enable"},
 		{"", "debezium", plain, connectRow(`"optional":true,"default":0`, "0"), "replace.null.with.default"},

@@ -68,7 +68,7 @@ func (d *Decoder) called(dst []protocol.Envelope, r *kgo.Record, value []byte) (
 	one.decoder, one.record, one.dst, one.carried = d, r, dst, carried
 	err = d.call(given, one.to)
 	if !d.topic.Own && given.Value != nil { // The program knows the format of what it has appended.
-		d.adviseRoute(r, given.Value, err == nil)
+		d.adviseRoute(r, err == nil)
 	}
 	dst, err = one.dst, cmp.Or(err, one.wrong)
 	if err != nil {
@@ -80,12 +80,12 @@ func (d *Decoder) called(dst []protocol.Envelope, r *kgo.Record, value []byte) (
 
 // adviseRoute looks at a record that the route has been given. If the route has taken a value with the prefix
 // of a schema registry, the program's own codec can read it. A simple type takes wrong bytes too.
-func (d *Decoder) adviseRoute(r *kgo.Record, value []byte, isTaken bool) {
+func (d *Decoder) adviseRoute(r *kgo.Record, isTaken bool) {
 	d.advice.lookAtKey(r)
 	if !isTaken || d.advice.simple {
 		d.advice.lookAtValue(r, d.valueType.name)
 	}
-	d.advice.lookAtConnect(d.topic, r, value)
+	d.advice.lookAtConnect(d.topic, r)
 }
 
 // formatted returns a copy of a record with the key and the value that its formats make of them.
@@ -113,7 +113,7 @@ func (d *Decoder) formatted(r *kgo.Record, value []byte) (_ *kgo.Record, schemaN
 	if err != nil {
 		return nil, "", d.undecodable(r, "its value cannot become a "+d.valueType.name, err)
 	}
-	copied.Value = value
+	copied.Value = d.withUnavailableColumns(value)
 	if value == nil { // A zero of a simple type has no bytes, and is no tombstone.
 		copied.Value = []byte{}
 	}

@@ -154,7 +154,7 @@ func (r *reader) checkRecordParts(in *Ingress, t *IngressTopic) {
 	r.blame(t.Position, topic+": typeFrom", t.checkPart(t.TypeFrom))
 	r.blame(t.Position, topic, t.checkTypes())
 	if !t.TypeFrom.IsZero() {
-		t.OtherTypes = cmp.Or(t.OtherTypes, OtherTypesSkip)
+		t.OtherTypes = cmp.Or(t.OtherTypes, OtherTypesInvalid)
 		r.blame(t.Position, topic+": otherTypes", checkWord(t.OtherTypes, otherTypesWords))
 	}
 }

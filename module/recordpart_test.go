@@ -41,7 +41,7 @@ func TestTheIDAndTheTypesOfATopicAreReadAndPrinted(t *testing.T) {
 		t.Fatalf("%v\n%s", err, text)
 	}
 	for _, got := range []IngressTopic{m.Ingresses[0].Topics[0], again.Ingresses[0].Topics[0]} {
-		if !got.First || !slices.Equal(got.ID.Path(), []string{"user", "k.id"}) || got.TypeFrom.Header != "type" || got.OtherTypes != OtherTypesSkip ||
+		if !got.First || !slices.Equal(got.ID.Path(), []string{"user", "k.id"}) || got.TypeFrom.Header != "type" || got.OtherTypes != OtherTypesInvalid ||
 			!reflect.DeepEqual(got.Types, map[string]string{"007": "a/A", "true": "a/B", "a: b": "a/A"}) {
 			t.Errorf("got %+v", got)
 		}

@@ -42,12 +42,12 @@ func ExampleIn_types() {
 	for _, value := range []any{`{"type":"placed","article":"tea","cents":5}`, `{"type":"rated"}`, `{"type":"expired"}`, nil, `{"type":"placed","cents":"many"}`} {
 		k.Produce("orders", `{"id":7}`, value)
 	}
-	fmt.Println(strings.Contains(k.DeadLetters()[0].Reason, "field cents"))
+	fmt.Println(strings.Contains(k.DeadLetters()[0].Reason, `"rated"`), strings.Contains(k.DeadLetters()[1].Reason, "field cents"))
 	// Output:
 	// 7 placed 5
 	// 7 cancelled
 	// 7 deleted
-	// true
+	// true true
 }
 
 // A function reads the rows that Debezium writes with ExtractNewRecordState.

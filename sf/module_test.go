@@ -36,7 +36,7 @@ func everything(options sf.Options) *sf.App {
 		sf.Func("order", Order{}, sf.Web[Item]{Headers: []string{"X-Tenant"}}, sf.In[Item]{Topic: "orders", IDField: "order.id"}, sf.TimesOut[Stock]{}),
 		sf.Func("stock", Stock{}, sf.In[Restock]{Topic: "deliveries", IDHeader: "shop", SkipTombstones: true}),
 		sf.Func("sales", Sales{}, sf.Windows[Item, Total]{Size: time.Minute, Add: (*Total).Add}),
-		sf.Func("journal", Journal{}, sf.In[Placed]{Topic: "events", TypeHeader: "type", TypeValues: []string{"p"}, RefuseOtherTypes: true},
+		sf.Func("journal", Journal{}, sf.In[Placed]{Topic: "events", TypeHeader: "type", TypeValues: []string{"p"}, SkipOtherTypes: true},
 			sf.In[Cancelled]{Topic: "events", TypeValues: []string{"c"}}, sf.In[sf.Tombstone]{Topic: "events"}),
 		sf.Func("customer", Takes[*Customer]{}, sf.In[*Customer]{Topic: "customers", ValueFormat: sf.FormatDebezium, IDKeyField: "id", Table: true}),
 		sf.Func("unique", Unique{}, sf.In[*Event]{Topic: "protos", KeyFormat: sf.FormatLong}),

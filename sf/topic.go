@@ -31,7 +31,9 @@ type In[M any] struct {
 	TypeField, TypeHeader string
 	// TypeValues are the names that stand for M there.
 	TypeValues []string
-	// RefuseOtherTypes makes a record with another name a dead letter. By default it is skipped.
+	// SkipOtherTypes skips the records with another name for good. By default they are dead letters.
+	SkipOtherTypes bool
+	// RefuseOtherTypes states that default, so that no other In of the topic can skip them.
 	RefuseOtherTypes bool
 	// SkipTombstones skips the records without a value. By default they are dead letters, unless M takes them.
 	SkipTombstones bool
@@ -75,8 +77,11 @@ func (in In[M]) addTopic(f *function) *plan.Topic {
 		IDField: in.IDField, IDKeyField: in.IDKeyField, IDHeader: in.IDHeader, TypeField: in.TypeField, TypeHeader: in.TypeHeader,
 		KeyFormat: string(in.KeyFormat), ValueFormat: string(in.ValueFormat), First: in.Table,
 	}
-	if in.RefuseOtherTypes {
+	switch {
+	case in.RefuseOtherTypes:
 		stated.OtherTypes = "invalid"
+	case in.SkipOtherTypes:
+		stated.OtherTypes = "skip"
 	}
 	if in.SkipTombstones {
 		stated.Tombstones = "skip"
@@ -111,8 +116,6 @@ func (f *function) finishTopic(t *plan.Topic) {
 		t.KeyFormat = cmp.Or(t.KeyFormat, "debezium")
 	case b.RegistryKeys:
 		t.KeyFormat = cmp.Or(t.KeyFormat, "registry")
-	case b.Registry != "":
-		t.KeyFormat = cmp.Or(t.KeyFormat, "text")
 	}
 	if err := plan.CheckTopic(t.Name); err != nil {
 		f.refuse("the Topic %q of an input: %v", t.Name, err)

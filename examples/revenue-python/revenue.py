@@ -36,7 +36,7 @@ class Product:
 
 
 prices = sf.Topic("db.public.prices", Change | None, value_format="debezium", first=True)
-events = sf.Topic("events", id="product.sku", type_header="type", types={"sold": Sold, "refunded": Refunded})
+events = sf.Topic("events", id="product.sku", type_header="type", types={"sold": Sold, "refunded": Refunded}, other_types="skip")
 
 
 @app.function(topic=[prices, events])

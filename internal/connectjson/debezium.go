@@ -54,6 +54,8 @@ type converter struct {
 	limit int // of out
 	// unavailable says that the column at hand has a placeholder. Its row then leaves the column out.
 	unavailable bool
+	// keeps lets such a column stay in its row.
+	keeps bool
 }
 
 func convert(payload []byte, t *schemaType, limit int) ([]byte, error) {
@@ -79,7 +81,9 @@ func (c *converter) value(t *schemaType) (err error) {
 		quoted := c.quoted()
 		if isPlaceholder(quoted) {
 			c.unavailable = true
-			return nil
+			if !c.keeps {
+				return nil
+			}
 		}
 		c.out = append(c.out, quoted...)
 	default:
@@ -107,7 +111,10 @@ func (c *converter) object(t *schemaType) error {
 			return err
 		}
 		if c.unavailable {
-			c.out, leftOut = c.out[:written], append(leftOut, name)
+			leftOut = append(leftOut, name)
+		}
+		if c.unavailable && !c.keeps {
+			c.out = c.out[:written]
 		}
 	}
 	if leftOut != nil {

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/hex"
+	"encoding/json"
+	"math"
 	"strconv"
 )
 
@@ -47,8 +49,21 @@ func spellsPlaceholder(array []byte) bool {
 	return true
 }
 
-// HasPlaceholder reports whether JSON has the placeholder for text, bytes or an array of integers.
-func HasPlaceholder(text []byte) bool {
+// WithUnavailableColumns lists the columns with a placeholder in their rows, so that no SDK takes it
+// for their value. They also stay, because a function may compare them with the placeholder itself.
+func WithUnavailableColumns(text []byte) []byte {
+	if !isObject(text) || !hasPlaceholder(text) || !json.Valid(text) || bytes.Contains(text, []byte(UnavailableColumns)) {
+		return text
+	}
+	c := converter{scanner: scanner{in: text}, limit: math.MaxInt, keeps: true}
+	if c.value(nil) != nil {
+		return text
+	}
+	return c.out
+}
+
+// hasPlaceholder reports whether JSON has the placeholder for text, bytes or an array of integers.
+func hasPlaceholder(text []byte) bool {
 	return bytes.Contains(text, []byte(placeholder)) || bytes.Contains(text, []byte(placeholderBase64)) ||
 		bytes.Contains(text, []byte("[95,95,100,101,98,101,122,105,117,109,95,"))
 }

@@ -76,7 +76,7 @@ def cancelling(classes=None, **inputs):
     async def order(wf: Workflow, start: Placed) -> None:
         wf.publish("out", (await wf.receive(Cancelled)).reason)
 
-    kit = TestKit(app)
+    kit = TestKit(app, keep_dead_letters=True)
     for value in (Cancelled("late"), Placed(5)):
         kit.produce("in", value, key="k")
     return kit.published("out")

@@ -68,12 +68,12 @@ def test_a_record_without_a_key_has_its_id_in_a_field():
     assert reasons(kit).startswith("no-id: its id is field user.id")
 
 
-def test_each_class_of_a_tagged_union_arrives_and_other_types_are_skipped():
+def test_each_class_of_a_tagged_union_arrives_and_other_types_are_dead_letters():
     kit, got = reading("in", Placed | Cancelled | Order)
     for value in (Placed(5), {"type": "viewed"}, Cancelled("late"), {"cents": 6}):
         kit.produce("in", value, key="k")
     assert [message for _, message in got] == [Placed(5), Cancelled("late"), Placed(6)]
-    assert not reasons(kit)
+    assert reasons(kit).startswith("other-type: its type is 'viewed'")
 
 
 def test_the_tags_of_pydantic_may_have_an_alias_several_values_and_enums():
@@ -91,8 +91,30 @@ def test_the_tags_of_pydantic_may_have_an_alias_several_values_and_enums():
     got = declare(app, "f", "in", Annotated[Opened | Closed, pydantic.Field(discriminator="kind")])
     assert ingress_topics(app)["in"]["types"] == {"opened": "shop/Opened", "reopened": "shop/Opened", "closed": "shop/Closed"}
     for kind in ("reopened", "viewed", "closed"):
-        TestKit(app).produce("in", {"event.kind": kind}, key="k")
+        TestKit(app, keep_dead_letters=True).produce("in", {"event.kind": kind}, key="k")
     assert [message.kind for _, message in got] == ["reopened", Kind.CLOSED]
+
+
+def test_the_placeholder_of_debezium_is_no_value_in_any_format():
+    @dataclass
+    class Product:
+        description: str | None = None
+
+    for annotation, count in ((Order, 3), (Product, 0)):
+        kit, got = reading(sf.Topic("in", value_format="connect-json"), annotation)
+        for _ in range(3):
+            kit.produce("in", {"cents": 5, "description": "__debezium_unavailable_value"}, key="k")
+        assert len(got) == count
+    assert "REPLICA IDENTITY FULL" in reasons(kit)
+
+
+def test_a_key_with_a_schema_is_no_id_unless_the_topic_says_so():
+    key = b"\0\0\0\0\1\6ada"
+    for topic, expected in (("in", []), (sf.Topic("in", key_format="text"), [(key.decode(), Order(5))])):
+        app = sf.App("shop", registry="http://127.0.0.1:8081")
+        got = declare(app, "f", topic, Order)
+        TestKit(app, keep_dead_letters=True).produce("in", Order(5), key=key)
+        assert got == expected
 
 
 def test_one_tagged_class_can_be_picked_from_a_topic():
@@ -171,7 +193,7 @@ def test_the_module_has_all_keys_of_a_topic():
     table = sf.Topic("table", Order | None, id_key_field="id", key_format="connect-json", value_format="connect-json", first=True)
     declare(app, "f", [events, table], Order | Payment | None)
     assert " ".join(write(app, Addresses()).partition("  topics:")[2].partition("---")[0].split()) == (
-        "- topic: events valueFormat: registry targets: [shop/f] keyFormat: text id: header: who typeFrom: field: t "
+        "- topic: events valueFormat: registry targets: [shop/f] id: header: who typeFrom: field: t "
         'types: "1": shop/Order "no": shop/Payment otherTypes: invalid tombstones: skip '
         "- topic: table valueType: shop/Order valueFormat: connect-json targets: [shop/f] keyFormat: connect-json id: keyField: id "
         'tombstones: "null" first: true startupPosition: type: earliest'

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/connectjson"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/statefun/statefuntest"
 )
@@ -110,6 +111,8 @@ func TestEachColumnOfDebeziumHasItsValueInGo(t *testing.T) {
 func TestGoLeavesNoFieldOfDebeziumEmptyByMistake(t *testing.T) {
 	tea := captured(t, "prices")[1]
 	expectRefusal[change[struct{ Description *string }]](t, tea.Data, "after.description")
+	kept := connectjson.WithUnavailableColumns(connectjson.Payload(tea.Value))
+	expectRefusal[change[struct{ Description *string }]](t, kept, "after.description")
 	if got, err := readInGo[change[struct{ Cents int }]](t, tea.Data); err != nil || got.After.Cents != 500 {
 		t.Errorf("a struct without the long columns gets %+v, %v", got, err)
 	}

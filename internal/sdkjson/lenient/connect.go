@@ -14,14 +14,15 @@ var (
 	errEnvelope = errors.New("it is a schema of Kafka Connect with a payload: set valueFormat of the topic to debezium or connect-json")
 )
 
-// refuseUnavailable marks the fields for the listed columns. Their zero values would look like NULL.
+// refuseUnavailable marks the fields for the listed columns. Their zero values would look like NULL,
+// and a placeholder like the value.
 func (p *plan) refuseUnavailable(list []byte, choices []choice) {
 	var columns []string
 	_ = json.Unmarshal(list, &columns) // Other JSON lists no columns.
 	for _, column := range columns {
 		found, _ := p.find([]byte(column))
 		for _, i := range found {
-			if choices[i].match == noMatch {
+			if choices[i].match == noMatch || string(choices[i].name) == column {
 				choices[i] = choice{name: []byte(column), fault: faultOf(errUnavailable)}
 			}
 		}

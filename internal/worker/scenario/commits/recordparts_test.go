@@ -20,7 +20,7 @@ import (
 // withMixedEvents adds the topic events, whose records have no key.
 func withMixedEvents() lab.Setting {
 	return lab.Setting{Topics: []string{"events"}, Module: lab.Replaced("      targets: [test/f]\n", `      targets: [test/f]
-    - {topic: events, id: {field: user}, typeFrom: {header: type}, types: {paid: test/command}, targets: [test/f]}
+    - {topic: events, id: {field: user}, typeFrom: {header: type}, types: {paid: test/command}, otherTypes: skip, targets: [test/f]}
 `)}
 }
 

@@ -50,7 +50,7 @@ class Topic:
     types: Mapping[str, Any] | Mapping[int, Any] | None = dataclasses.field(default=None, hash=False)
     """The class for each name in that field or header. By default the tags of the classes are the names."""
     other_types: Unwanted | None = None
-    """What becomes of a record with another name. By default it is skipped and counted."""
+    """What becomes of a record with another name. By default it is invalid, and so a dead letter."""
     tombstones: Unwanted | None = None
     """What becomes of a record without a value. By default it is None if the type allows that, and else invalid."""
     key_format: KeyFormat | None = None
@@ -179,7 +179,7 @@ def subscriptions(app: App, topics: Sequence[Topic], annotated: Sequence[Any], t
 
 
 def skipped_classes(topic: Topic, keys: dict[str, Any], classes: Iterable[Any]) -> list[Any]:
-    """Those of the classes whose tags a worker skips in a topic, although the program has not chosen the topic's classes."""
+    """Those of the classes whose tags a worker does not deliver from a topic, although the program has not chosen the topic's classes."""
     if _is_bare(topic) or classes_in(topic) or "types" not in keys or topic.other_types == "invalid":
         return []
     field = keys["typeFrom"].get("field")
@@ -205,7 +205,7 @@ def _shared(name: str, by_function: dict[str, Subscription]) -> dict[str, Any]:
     return next(iter(wishes.values())) | {"targets": list(wishes)}
 
 
-_DEFAULTS = {"keyFormat": "text", "id": "key", "otherTypes": "skip", "tombstones": "invalid", "first": False}
+_DEFAULTS = {"keyFormat": "text", "id": "key", "otherTypes": "invalid", "tombstones": "invalid", "first": False}
 
 
 def _conflict(wishes: dict[str, dict[str, Any]]) -> str | None:
@@ -282,7 +282,7 @@ def _key_format(app: App, topic: Topic) -> str | None:
         raise TypeError(f"keys in the format {topic.key_format} have no fields: remove id_key_field, or key_format if the keys are JSON")
     if topic.value_format == "debezium":
         return topic.key_format or "debezium"
-    return topic.key_format or ("registry" if app.registry_keys else "text" if app.registry else None)
+    return topic.key_format or ("registry" if app.registry_keys else None)
 
 
 def _value_format(app: App, topic: Topic, usual: Any) -> str:

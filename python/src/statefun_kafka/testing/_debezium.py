@@ -42,6 +42,17 @@ def value(text: bytes) -> bytes:
     return encode(_converted(payload, decode(schema)))
 
 
+def with_unavailable_columns(text: bytes) -> bytes:
+    """For the other formats: the columns with a placeholder stay, and are listed in their rows."""
+    if UNAVAILABLE.encode() in text or not any(each.encode() in text for each in _PLACEHOLDERS) or not text.startswith(b"{"):
+        return text
+    row: dict[str, Any] = {}
+    for name, each in decode(text, type=dict[str, Raw]).items():
+        row[name] = Raw(with_unavailable_columns(bytes(each)))
+    listed = _converted(text, None).get(UNAVAILABLE)
+    return encode(row | {UNAVAILABLE: listed} if listed else row)
+
+
 def key(text: bytes) -> bytes:
     """The same for a key, which may lack its schema, but none of its columns."""
     schema, payload = split(text)
