@@ -42,7 +42,8 @@ func ExampleIn_types() {
 	for _, value := range []any{`{"type":"placed","article":"tea","cents":5}`, `{"type":"rated"}`, `{"type":"expired"}`, nil, `{"type":"placed","cents":"many"}`} {
 		k.Produce("orders", `{"id":7}`, value)
 	}
-	fmt.Println(strings.Contains(k.DeadLetters()[0].Reason, `"rated"`), strings.Contains(k.DeadLetters()[1].Reason, "field cents"))
+	letters := k.DeadLetters()
+	fmt.Println(strings.Contains(letters[0].Reason, "rated"), strings.Contains(letters[1].Reason, "field cents"))
 	// Output:
 	// 7 placed 5
 	// 7 cancelled

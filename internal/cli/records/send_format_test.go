@@ -34,7 +34,8 @@ func testRecordsAreSentAndShownInTheFormatOfTheirTopic(t *testing.T) {
 func TestSendWarnsOfRecordsThatDoNotReachTheIDOfTheirKey(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		addr := clitest.StartBroker(t, broker.Topic{Name: "names", Partitions: 1})
-		keys := "    - topic: names\n      valueFormat: json\n      id: {field: user}\n      typeFrom: {field: type}\n      types: {hello: a/Hello}\n"
+		keys := "    - topic: names\n      valueFormat: json\n      id: {field: user}\n      typeFrom: {field: type}\n      types: {hello: a/Hello}\n" +
+			"      otherTypes: skip\n"
 		path := clitest.WriteModule(t, strings.Replace(clitest.Greeter, "    - topic: names\n", keys, 1), addr)
 		if _, stderr := clitest.Run(t, clitest.ExitOK, []string{"send", "-m", path, "--json", `{"value":{"type":"hello","user":7}}`}); strings.Contains(stderr, "a record") {
 			t.Errorf("a good record: %s", stderr)
