@@ -17,10 +17,13 @@ import (
 // Its value is the reason.
 const refusedKey = workflow.RefusedHeader
 
-// KeepUnheardRefusals makes a dead letter of each message that a call has refused and whose web
-// client does not wait. That client got 202, and may never ask again. The same goes for the messages
-// that no code has taken. Call it BEFORE the answer is applied, while the call still has its messages.
-func (h *Handler) KeepUnheardRefusals(c *calls.Call) {
+// KeepUnheardRefusals is KeepUntaken.
+func (h *Handler) KeepUnheardRefusals(c *calls.Call) { h.KeepUntaken(c) }
+
+// KeepUntaken makes a dead letter of each message that a workflow has not taken, unless a web client
+// waits for the refusal. A client that got 202 may never ask again. Call it BEFORE the answer is
+// applied, while the call still has its messages.
+func (h *Handler) KeepUntaken(c *calls.Call) {
 	for _, m := range c.Untaken {
 		h.giveUp(c, m.Envelope, "a workflow has not taken a message", errors.New(m.Reason))
 	}

@@ -147,7 +147,7 @@ func TestARefusalThatNobodyHearsIsGivenUpAsOnFailureSays(t *testing.T) {
 			other.Type.Name = "earlier"
 			answer := protocol.AppendIngressInvocation(nil, "test/v", nil, protocol.KafkaHeader{Key: c.key, Value: []byte("no")})
 			call.Effects.Messages = []protocol.Envelope{{Target: loopkit.At("b"), Invocation: answer}, {Target: other, Invocation: answer}, {Target: request, Invocation: answer}}
-			l.KeepUnheardRefusals(call)
+			l.KeepUntaken(call)
 			loopkit.Expect(t, fmt.Sprintf("dead letters and skips with %+v", c), []any{l.refused, l.k.Skips}, c.want)
 		}
 	})
