@@ -150,11 +150,11 @@ def test_a_signal_for_a_failed_run_waits_for_its_retry(before, after):
 
 
 @pytest.mark.parametrize(("size", "kept"), [(1, 100), (50_000, 2)])
-def test_a_failed_run_keeps_only_so_many_signals(size, kept, caplog):
+def test_a_failed_run_keeps_only_so_many_signals(size, kept):
     bank = Bank(reads_notes, refused=[1])
     bank.kit.send_all("t/w", "x", *[Note("a" * size)] * (kept + 1))
     assert len(bank.state().history.unread) == kept
-    assert "has no room" in caplog.text
+    assert len(bank.kit.dead_letters()) == 1
 
 
 def test_a_cancel_ends_the_pause_before_an_attempt_that_will_not_be_made():

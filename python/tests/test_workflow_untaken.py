@@ -46,6 +46,9 @@ LARGE = Paid("x" * 100_000)
         ([Paid(), 23 * HOUR, 1], []),
         ([Cancel()], []),
         ([-1, Paid(), Paid(), HOUR, Paid(), 25 * HOUR, Paid()], []),  # A failed run keeps them for its retry.
+        ([-1, Paid(), Paid(), HOUR, Paid(), 25 * HOUR, Paid(), 300 * HOUR], ["its run has ended"] * 3),
+        ([-1, Paid(), 26 * HOUR, Paid(), 400 * HOUR], ["its run has ended"]),  # It has waited for a start too.
+        ([-1, Paid(), Paid(), 26 * HOUR, 1], ["its run has ended"]),
         ([Paid(), 25 * HOUR, 1], ["no run has begun"]),
         ([Paid(), 23 * HOUR, Paid()], ["no run has begun"] * 2),
         ([1, Paid(), Paid()], ["its run has ended"]),
@@ -65,3 +68,12 @@ def test_what_no_run_takes(steps, reasons, drops):
     letters = kit.dead_letters()
     assert len(letters) == (0 if drops else len(reasons))
     assert all(reason in letter.reason and letter.to == ("t/bill", "a") for letter, reason in zip(letters, reasons, strict=False))
+
+
+def test_a_signal_expires_during_an_outage_and_a_later_one_replaces_its_state():
+    kit = TestKit(shop())
+    kit.send("t/bill", "a", Paid())
+    with kit.outage():
+        kit.advance(400 * HOUR)
+        kit.send("t/bill", "a", Paid())
+    assert len(kit.dead_letters()) == 1

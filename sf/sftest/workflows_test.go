@@ -45,7 +45,7 @@ func billsOf[S any](book func(*Bill[S]), do func(*Bill[S], *workflow.Context, S)
 		workflow.Func("sleeper", Sleeper{}), sf.Func("front", Front[S]{}, sf.Web[S]{}))
 }
 
-// bookedBills books the start, waits for a payment, and ends a minute later.
+// bookedBills books the start, waits for a payment, and ends a minute later. The id wrong fails then.
 func bookedBills[S any](inputs ...sf.Input) *sf.App {
 	return billsOf(func(*Bill[S]) {}, func(b *Bill[S], ctx *workflow.Context, start S) error {
 		if err := b.Book.Run(ctx, start); err != nil {
@@ -54,7 +54,10 @@ func bookedBills[S any](inputs ...sf.Input) *sf.App {
 		if _, err := b.Paid.Receive(ctx); err != nil {
 			return err
 		}
-		return ctx.Sleep(time.Minute)
+		if err := ctx.Sleep(time.Minute); err != nil || ctx.ID() != "wrong" {
+			return err
+		}
+		return errors.New("the bill is wrong")
 	}, inputs...)
 }
 
@@ -86,6 +89,23 @@ func TestAMessageThatNoRunTakesBecomesADeadLetter(t *testing.T) {
 				t.Errorf("%s, with %d settings: the dead letters are %v", name, len(inputs), letters)
 			}
 		}
+	}
+}
+
+func TestTheSignalsOfAFailedRunBecomeDeadLettersWhenItsStepsExpire(t *testing.T) {
+	k := sftest.New(t, bookedBills[netSum]())
+	k.Send("front", "wrong", netSum{1})
+	k.Produce("payments", "wrong", "taken")
+	for _, pause := range []time.Duration{time.Hour, 25 * time.Hour, 13 * 24 * time.Hour} { // The last one waits for a start too.
+		k.Produce("payments", "wrong", "surplus")
+		k.Advance(pause)
+	}
+	if letters := k.DeadLetters(); letters != nil {
+		t.Fatalf("while the run can be retried, the dead letters are %v", letters)
+	}
+	k.Advance(48 * time.Hour)
+	if letters := k.DeadLetters(); len(letters) != 3 {
+		t.Errorf("the dead letters are %v", letters)
 	}
 }
 

@@ -33,6 +33,9 @@ func (st *Backend) Check(b *Batch, mutations []protocol.Mutation) error {
 // Apply writes checked mutations. Changes has the parsed values of those that change maps, by their indexes.
 func (st *Backend) Apply(b *Batch, mutations []protocol.Mutation, changes map[int]*mapstate.Changes, now time.Time) error {
 	st.registryOf(b).noteAnswer(b.Target.Type)
+	if err := st.returnExpiredSignals(b, now); err != nil {
+		return err
+	}
 	if b.Reads != nil {
 		for _, m := range b.Reads.maps {
 			st.keepGaps(mapName{b.Target, m.name}, m.source.found)

@@ -49,6 +49,28 @@ func TestASweepReadsNothingWhileItCanDeleteNothing(t *testing.T) {
 	}
 }
 
+func TestTheSweepGivesAWorkflowBackEachExpiredSignalOnce(t *testing.T) {
+	d, a := newWorld(), address("f/0")
+	var notices []string
+	d.Notify = func(e protocol.Envelope, _ time.Time) {
+		_, argument, _ := protocol.ParseInvocation(e.Invocation)
+		_, _, wake, _ := protocol.ParseTypedValue(argument)
+		notices = append(notices, string(wake))
+	}
+	d.Registry.Declare(a.Type, []protocol.StateSpec{
+		{Name: "early", Type: workflow.InboxType, Mode: protocol.ExpireAfterWrite},
+		{Name: "history", Type: workflow.HistoryType, Mode: protocol.ExpireAfterWrite},
+	})
+	early := `{"id":"1","signals":[{"type":"statefun.workflow/Cancel","value":{}},{"type":"t/Early"},{"type":"t/Both"}]}`
+	d.ImportValue(a, "early", state.Value{Type: workflow.InboxType, Bytes: []byte(early)}, time.Unix(5, 0))
+	d.ImportValue(a, "history", state.Value{Type: workflow.HistoryType, Bytes: []byte(`{"unread":[{"type":"t/Both"}]}`)}, time.Unix(5, 0))
+	d.sweepEachSecond(0, 10)
+	want := `[{"inbox":"early","signal":{"type":"t/Early"}} {"inbox":"history","signal":{"type":"t/Both"}}]`
+	if got, left := fmt.Sprint(notices), d.store.Count(state.KindValue); got != want || left != 0 {
+		t.Errorf("%d states are left, and the notices are %s", left, got)
+	}
+}
+
 func TestThePagesOfAHistoryExpireAlthoughTheyAreNotDeclared(t *testing.T) {
 	for typename, want := range map[string]int{workflow.HistoryType: 0, "shop/History": 1} {
 		d, a := newWorld(), address("f/0")

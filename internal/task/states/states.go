@@ -34,6 +34,8 @@ type Config struct {
 	Need func(a protocol.Address, exact bool) Need
 	// SweepWeb deletes a web request whose expiry row is due.
 	SweepWeb func(request protocol.Address, expiryKey []byte)
+	// Notify delivers a message of an address to itself from a time on, and stores it until then.
+	Notify func(e protocol.Envelope, at time.Time)
 	// Undeclared is told once of an expired state that its function does not declare. It may be nil.
 	Undeclared func(fn protocol.TypeName, state string)
 }

@@ -96,7 +96,6 @@ func (a *address) commit() error {
 		}
 		a.status = encode(a.run.status(a.box.count()))
 	}
-	a.watchEarly()
 	head, err := a.write()
 	if err != nil || a.j == nil || len(a.j.Steps) <= shortRun {
 		return err
@@ -155,7 +154,7 @@ func (a *address) isVersionMeant() bool {
 func (a *address) take(m statefun.Message) error {
 	t := m.Type()
 	if reason := header(m, wire.UntakenHeader); reason != "" && a.from != nil && a.from.address() == a.self {
-		a.warn("a message, because its worker is too old to keep it as a dead letter", "type", string(t), "reason", reason)
+		a.giveUpAgain(m, reason)
 		return nil
 	}
 	if a.from != nil && a.asker() == nil && t != wire.WakeType {
@@ -288,8 +287,7 @@ func (a *address) takeReply(m statefun.Message) (isReply bool, err error) {
 	case isCall && !isOwn:
 		return true, invalid(fmt.Errorf("the reply to %q is a %s, and its field takes a %s", o.Name, t, o.result.Name))
 	case !isNamed && !isOwn:
-		a.warn("a reply for which no call waits", "type", string(t), "from", a.from.Function)
-		a.giveUp(statefun.Encoded(t, m.Bytes()), "it is no signal, and no call waits for it")
+		a.giveUp(statefun.Encoded(t, m.Bytes()), "it is no signal, and no call waits for this reply of "+a.from.Function)
 	}
 	return !isOwn, nil
 }

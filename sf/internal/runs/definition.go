@@ -58,11 +58,7 @@ type Version struct {
 
 // Function returns the workflow for the SDK, whose Handler then also serves the steps.
 func (w *Workflow) Function() statefun.Function {
-	keepEarly := w.Keep
-	if !w.DropsUntaken { // The state outlasts the timer of watchEarly, which later messages may overtake.
-		keepEarly = max(w.Keep+w.KeepFailed, w.Keep)
-	}
-	w.specs = newSpecs(w.Keep, keepEarly, w.KeepFailed)
+	w.specs = newSpecs(w.Keep, w.KeepFailed)
 	var served []*steps.Step
 	for _, s := range w.Steps {
 		s.Bind = s.bind

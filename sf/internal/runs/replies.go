@@ -71,7 +71,6 @@ func (a *address) refuse(reason string, status int) error {
 		return invalid(errors.New(reason))
 	}
 	if a.asker() == nil {
-		a.warn("a message", "from", a.from.Function, "reason", reason)
 		a.giveUp(statefun.Encoded(a.message.Type(), a.message.Bytes()), reason)
 	}
 	a.send(a.asker(), reply{result: packFailure(reason), status: status, isRefusal: true})

@@ -64,7 +64,6 @@ func (a *address) keepForRetry(signal *packed) (isKept bool, err error) {
 		return false, err
 	}
 	if late := append(slices.Clone(h.Unread[h.Ahead:]), signal); len(late) > mostForRetry || len(encode(late)) > wire.InboxBytes {
-		a.warn("a signal for which its failed run has no room: send it again after 'workflows retry'", "type", signal.Type)
 		return false, nil
 	}
 	return true, a.amendHistory(func(h *journal) { h.Unread = append(h.Unread, signal) })
@@ -99,7 +98,7 @@ func (a *address) takeWake(m statefun.Message) error {
 	case w.Lost != "":
 		return a.recover(&w)
 	case a.j == nil:
-		return a.expireEarly(&w)
+		return nil
 	case w.Inbox != "":
 		return a.checkOverflow(&w)
 	case w.Step == "":
@@ -117,9 +116,12 @@ func (a *address) takeWake(m statefun.Message) error {
 }
 
 // comeBack takes a signal that returns from the overflow. While its run is failed, it is delayed again,
-// ever longer.
+// ever longer. The worker returns the signals of an expired state in the same way.
 func (a *address) comeBack(w *wake) error {
 	switch {
+	case w.Inbox == wire.EarlyState:
+		a.giveUpSignals("no run has begun while the signal was kept", w.Signal)
+		return nil
 	case a.box.knows(w.Inbox) && w.Inbox == a.box.ID:
 		return a.keep(w.Signal, &w.Number)
 	case a.box.knows(w.Inbox):

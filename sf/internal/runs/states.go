@@ -23,13 +23,13 @@ type specs struct {
 	keepFailed time.Duration
 }
 
-func newSpecs(keep, keepEarly, keepFailed time.Duration) specs {
+func newSpecs(keep, keepFailed time.Duration) specs {
 	state := func(name string, t statefun.TypeName, expiration ...statefun.Expiration) spec {
 		return statefun.ValueOf(name, statefun.Bytes(t), expiration...)
 	}
 	return specs{
 		status: state(wire.StatusState, wire.StatusType), journal: state(wire.JournalState, wire.JournalType), inbox: state(wire.InboxState, wire.InboxType),
-		early:   state(wire.EarlyState, wire.InboxType, statefun.ExpireAfterWrite(keepEarly)),
+		early:   state(wire.EarlyState, wire.InboxType, statefun.ExpireAfterWrite(keep)),
 		ended:   state(wire.EndedState, wire.EndedType, statefun.ExpireAfterWrite(keep)),
 		history: state(wire.HistoryState, wire.HistoryType, statefun.ExpireAfterWrite(keepFailed)), keepFailed: keepFailed,
 	}
@@ -188,8 +188,11 @@ func (s *states) write() (head []byte, err error) {
 		}
 	}
 	now := map[spec][]byte{s.specs.journal: head, s.specs.status: s.status, s.specs.ended: s.encodeEnd()}
-	now[s.specs.early] = s.encodeEarly()
-	if s.j != nil && s.box.count() > 0 {
+	switch {
+	case s.box.count() == 0:
+	case s.j == nil: // Signals that wait for a start expire.
+		now[s.specs.early] = encode(&s.box)
+	default:
 		now[s.specs.inbox] = encode(&s.box)
 	}
 	for _, state := range s.specs.alwaysRead() {
@@ -203,14 +206,6 @@ func (s *states) write() (head []byte, err error) {
 		err = s.writeHistory()
 	}
 	return head, err
-}
-
-// encodeEarly returns the signals that wait for a start. They expire, so they have a state of their own.
-func (s *states) encodeEarly() []byte {
-	if s.j != nil || s.box.count() == 0 {
-		return nil
-	}
-	return encode(&s.box)
 }
 
 func (s *states) encodeEnd() []byte {

@@ -3,6 +3,7 @@ package runs
 import (
 	"reflect"
 	"slices"
+	"time"
 
 	wire "github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
@@ -27,38 +28,11 @@ func (a *address) giveUpSignals(reason string, signals ...*packed) {
 	}
 }
 
-// watchEarly is for the signals that wait for a start. A timer ends them, because no function learns
-// that a state has expired.
-func (a *address) watchEarly() {
-	early := a.encodeEarly()
-	if a.DropsUntaken || slices.Equal(early, a.was[a.states.specs.early]) {
-		return
-	}
-	token := "wf-early-" + shortAddress(a.self)
-	a.ctx.Cancel(token)
-	if early != nil && a.box.oldest(func(typename string) bool { return !isCancel(typename) }) != nil {
-		end := &wake{Inbox: a.box.ID, Number: -1}
-		a.ctx.SendAfterWithToken(a.Keep, a.self, identified(end.typed(), a.id+"/early", a.at+a.Keep.Milliseconds()), token)
-	}
-}
-
-// expireEarly takes the timer of watchEarly. It is outdated if a message of the same call has changed the inbox.
-func (a *address) expireEarly(w *wake) error {
-	if w.Number >= 0 || !slices.Equal(a.encodeEarly(), a.was[a.states.specs.early]) {
-		return nil
-	}
-	h, err := a.readHistory(false)
-	if err != nil {
-		return err
-	}
-	for _, signal := range a.box.Signals {
-		isKept := func(p *packed) bool { return reflect.DeepEqual(p, signal) }
-		if h == nil || h.End.State != wire.Failed || !slices.ContainsFunc(h.Unread, isKept) {
-			a.giveUpSignals("no run has begun while the signal was kept", signal)
-		}
-	}
-	a.box = inbox{}
-	return nil
+// giveUpAgain takes a message of giveUp that a worker of the last release has delivered. It goes round
+// until a newer worker has the partition. A delay could count from the old time of the message.
+func (a *address) giveUpAgain(m statefun.Message, reason string) {
+	again := statefun.Encoded(m.Type(), m.Bytes()).WithHeaders(statefun.Header{Key: wire.UntakenHeader, Value: []byte(reason)})
+	a.ctx.SendAt(a.ctx.Now().Add(time.Minute), a.self, again)
 }
 
 // giveUpKept is called before a new run replaces the history of a failed one, whose signals would go with it.

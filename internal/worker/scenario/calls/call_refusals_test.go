@@ -80,6 +80,7 @@ func TestAMessageThatAWorkflowGivesBackBecomesADeadLetterAndIsNotDelivered(t *te
 					return err
 				}
 				r.SendRaw(call.Target, untaken)
+				r.DelayRaw(call.Target, untaken, 1)
 				r.Send(to, "taken")
 			}
 			return nil
@@ -88,6 +89,6 @@ func TestAMessageThatAWorkflowGivesBackBecomesADeadLetterAndIsNotDelivered(t *te
 		l.Up()
 		l.Gets(l.Asks("POST", "/test/f/a", `"paid"`), 0, "")
 		l.Gets(l.Asks("POST", "/test/f/a", `"paid"`), 0, "")
-		has(l, 0, 2, 0)
+		has(l, 0, 4, 0)
 	})
 }

@@ -10,6 +10,7 @@ from itertools import chain
 from .._app.reaches import reaches
 from .._app.topics import ingress_topics
 from .._wire.protobuf import function_head
+from ._untaken import KEEPERS
 from ._wide import WIDEST, WideCalls
 from ._worker import Unread
 
@@ -26,6 +27,10 @@ class Clock(WideCalls):
             self._fire_timers(max(change, self.now))
             self._resume()
         self._fire_timers(end)
+        if not (self._workers_are_down or self._unread or self._waits.down):  # A message that still waits may need the states.
+            for target in [target for target, name in self._states if name in KEEPERS]:
+                if self._return_signals(target):
+                    self._deliver()
 
     def _next_change(self) -> datetime | None:
         return self._waits.next_change(self.now, chain((each.time for each in self._unread), (each.due for each in self._waiting)))

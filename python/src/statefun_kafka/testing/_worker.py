@@ -58,6 +58,7 @@ from ._queues import Queued, Queues, Way, head_of
 from ._refusals import WEB_CLIENTS, Deployment, Refused, check_answer, check_answer_size, check_message, check_states, within
 from ._runs import SetOrders
 from ._steps import is_stop, read_request, run_of, run_step, withdrawn_answer, withdrawn_runs
+from ._untaken import KEEPERS, keeps_signals, notices
 from ._waits import LATE, Waits
 from ._web import Response
 
@@ -470,6 +471,7 @@ class Worker:
                     self._delete(target, name)
             elif not delayed.target:
                 self._queues.cancel(target, delayed.token)
+        self._return_signals(target)
         for name, (_, expiration) in specs.items():
             state = self._states.get((target, name))
             if expiration.mode == 2 and state is not None and self._stored(target, name) is not None:
@@ -498,6 +500,17 @@ class Worker:
         if self._clock - self.now > LATE:
             self._begin_work(target, answer, requests)
         self._withdrawn |= {(target, run): self._count for run in withdrawn_runs(answer.states.get(b"ended"))}
+
+    def _return_signals(self, target: bytes) -> bool:
+        """Gives a workflow back the signals of its expired states, and says whether there were any."""
+        wakes: list[bytes] = []
+        for name, other in (KEEPERS, KEEPERS[::-1]):
+            if (state := self._states.get((target, name))) and keeps_signals(state.value) and not self._stored(target, name):
+                kept = self._states.get((target, other))
+                wakes += notices(name, self._states.pop((target, name)).value, kept.value if kept else None)
+        for wake in wakes:
+            self._route(target, target, wake)
+        return bool(wakes)
 
     def _begin_work(self, target: bytes, answer: CallAnswer, requests: int) -> None:
         """Notes what a call in a backlog by time has asked of others."""

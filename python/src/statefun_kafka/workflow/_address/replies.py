@@ -63,7 +63,6 @@ def refuse(call: Call, reason: str, status: int) -> None:
     if call.caller is None:
         raise InvalidMessage(reason)
     if call.asker() is None:
-        call.warn(f"a message of {call.caller.function}: {reason}")
         untaken.give_up(call, Value(call.message[0].decode(), call.message[1]), reason)
     tell(call, call.asker(), pack(Failure(reason), call.namespace), status, is_refusal=True)
 

@@ -35,8 +35,13 @@ def _send_overflow(call: Call, wake: Wake, after: timedelta = _DELAY) -> None:
 
 
 def come_back(call: Call, wake: Wake, signal: Packed) -> None:
-    """Takes a signal that returns from the overflow. While its run is failed, it is delayed again, ever longer."""
-    if (inbox := call.states.inbox) and wake.inbox in (inbox.id, inbox.former):
+    """Takes a signal that returns from the overflow. While its run is failed, it is delayed again, ever longer.
+
+    The worker returns the signals of an expired state in the same way, with the name of that state.
+    """
+    if wake.inbox == "early":
+        untaken.give_up_signals(call, [signal], "no run has begun while the signal was kept")
+    elif (inbox := call.states.inbox) and wake.inbox in (inbox.id, inbox.former):
         keep(call, signal, wake.number if wake.inbox == inbox.id else None)
     elif (head := call.states.head_of_history()) and head.end and head.round and wake.inbox in (head.round.id, head.round.former):
         _send_overflow(call, wake, min(max(_DELAY, (call.at - head.end.at) // 10 * MILLISECOND), _LONGEST_DELAY))
@@ -80,7 +85,6 @@ def keep_for_retry(call: Call, signal: Packed) -> bool:
         return False
     unread = [*head.unread, signal]
     if len(unread) - head.ahead > _MOST_FOR_RETRY or len(to_json(unread[head.ahead :])) > limits.INBOX_BYTES:
-        call.warn("a signal for which its failed run has no room: send it again after 'workflows retry'")
         return False
     call.states.amend_history(unread=unread)
     return True

@@ -1,10 +1,11 @@
 """Gives the messages that no code takes to the worker, which keeps them as dead letters."""
 
 from collections.abc import Iterable
+from datetime import UTC, datetime, timedelta
 
 from ..._app.messages import UNTAKEN
 from ..._app.types import Value
-from .._format.journal import CANCEL, Packed, Wake
+from .._format.journal import CANCEL, Packed
 from .._format.values import wire
 from .call import Call
 
@@ -23,25 +24,13 @@ def give_up_signals(call: Call, signals: Iterable[Packed], reason: str) -> None:
             give_up(call, Value(signal.type, wire(signal)), reason)
 
 
-def watch_early(call: Call) -> None:
-    """A timer ends the signals that wait for a start, because no function learns that a state has expired."""
-    states, definition = call.states, call.definition
-    early = None if call.is_busy() else states.inbox
-    if definition.drop_untaken or not states.changes_early(early):
-        return
-    ctx, token = call.context(f"{call.key}/early"), f"wf-early-{definition.address(call.id)}"
-    ctx.cancel(token)
-    if early and any(each.type != CANCEL for each in early.signals):
-        ctx.send(definition.name, call.id, Wake(inbox=early.id, number=-1), after=definition.keep, token=token)
+def give_up_again(call: Call, message: Value, reason: str) -> None:
+    """Takes a message of give_up that a worker of the last release has delivered. It goes round until a newer worker has the partition.
 
-
-def expire_early(call: Call) -> None:
-    """Takes the timer of watch_early. It is outdated if a message of the same call has changed the inbox."""
-    states = call.states
-    if states.inbox and not call.is_busy() and not states.changes_early(states.inbox):
-        kept = history.unread if (history := states.head_of_history()) and history.end and history.end.state == "failed" else []
-        give_up_signals(call, [each for each in states.inbox.signals if each not in kept], "no run has begun while the signal was kept")
-        states.inbox = None
+    A delay could count from the old time of the message.
+    """
+    again = datetime.now(UTC) + timedelta(minutes=1)
+    call.context(call.key).send(call.definition.name, call.id, message, at=again, headers={UNTAKEN: reason})
 
 
 def give_up_kept(call: Call) -> None:
