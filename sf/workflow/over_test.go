@@ -1,7 +1,9 @@
 package workflow_test
 
 import (
+	"cmp"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -107,6 +109,43 @@ func TestWhatWasInTimeCountsUnderALimitThatIsSetLate(t *testing.T) {
 			l.Produce("notes", "a", Note{"yes"})
 			l.Advance(time.Hour)
 			l.expectResult(fmt.Sprint(want, want))
+		}
+	}
+}
+
+func TestASignalThatWasInTimeCountsAfterItsLimitHasEnded(t *testing.T) {
+	for at, want := range map[time.Duration]string{time.Minute: "1 <nil> yes", 3 * time.Minute: fmt.Sprint(-1, workflow.ErrTimeout, " ")} {
+		for _, isBegun := range []bool{false, true} {
+			l := newLab(t, func(f *Flow, ctx *workflow.Context) (string, error) {
+				inTime, stop := ctx.WithTimeout(2 * time.Minute)
+				defer stop()
+				late, next := ctx.After(150*time.Second), (*workflow.Future[Note])(nil)
+				if isBegun {
+					next = f.Note.Next(inTime)
+				}
+				if err := f.do(ctx, "mail", ""); err != nil {
+					return "", err
+				}
+				if !isBegun {
+					next = f.Note.Next(inTime)
+				}
+				first, err := workflow.Select(inTime, late, next)
+				note, _ := next.Get(inTime)
+				if _, err := f.Note.Receive(inTime); !errors.Is(err, workflow.ErrTimeout) {
+					return "", fmt.Errorf("the late signal gives %v", err)
+				}
+				_, failure := f.Note.Receive(ctx) // A replay must not take its entry for that of a signal in time.
+				return fmt.Sprint(first, err, " ", note.Text), cmp.Or(failure, ctx.Sleep(time.Minute))
+			})
+			release := l.Hold("work")
+			l.start()
+			l.Advance(at)
+			l.Produce("notes", "a", Note{"yes"})
+			l.Advance(5 * time.Minute)
+			l.Produce("notes", "a", Note{"late"})
+			release()
+			l.Advance(time.Hour)
+			l.expectResult(want)
 		}
 	}
 }

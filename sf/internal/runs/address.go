@@ -249,11 +249,13 @@ func (a *address) openStep(tag string) (*Op, error) {
 
 // finish gives the code a result, and sends the effects of the steps that the code then begins.
 func (a *address) finish(e *entry, at int64, result *packed) error {
-	if err := a.run.finish(e, at, result); err != nil {
-		return err
+	a.run.inbox = &a.box
+	err := a.run.finish(e, at, result)
+	if err == nil {
+		a.run.inbox = nil // The run may stay in the cache. After an error, its code may still be at work.
+		a.flush()
 	}
-	a.flush()
-	return nil
+	return err
 }
 
 func (a *address) flush() {

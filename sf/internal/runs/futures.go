@@ -47,7 +47,7 @@ func (s *Scope) Select(ops ...*Op) (first int, err error) {
 		return -1, err
 	case ops[first].err != nil:
 		return -1, ops[first].err
-	case s.wasOverBefore(ops[first].entry):
+	case s.wasOverBefore(ops[first]):
 		return -1, cmp.Or(s.over(), s.past())
 	}
 	s.run.selected = nil
@@ -80,10 +80,12 @@ func (s *Scope) await(ops ...*Op) (first int, err error) {
 	for _, o := range ops {
 		o.isAwaited = true
 	}
+	if first = s.takeInTime(ops); first >= 0 {
+		return first, nil
+	}
 	if refused := slices.IndexFunc(ops, func(o *Op) bool { return o.err != nil }); refused >= 0 {
 		return refused, nil
 	}
-	first = -1
 	r.wait(slices.Concat(s.timeouts, ops), func() bool {
 		for i, o := range ops {
 			if r.hasPassed(o.entry) && (first < 0 || o.Done < ops[first].Done) {

@@ -20,6 +20,7 @@ type Scope struct {
 	timeouts   []*Op
 	isShielded bool
 	undoes     bool // It belongs to a function of Undo.
+	isInTime   bool // It is that of a step of takeInTime.
 }
 
 // ID is the id of the run.
@@ -120,7 +121,11 @@ func (s *Scope) over() error {
 }
 
 // wasOverBefore reports whether the Scope was over when a step got its result.
-func (s *Scope) wasOverBefore(e *entry) bool {
+func (s *Scope) wasOverBefore(o *Op) bool {
+	if o.scope.isInTime {
+		return false
+	}
+	e := o.entry
 	if r := s.run; !s.undoes && (r.unstored != nil || r.cancels > 0 && !s.isShielded && r.cancelledAt < e.Done) {
 		return true
 	}
