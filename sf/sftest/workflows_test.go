@@ -176,6 +176,46 @@ func TestARunGoesOnAfterADeploymentUnlessItWouldLoseAValue(t *testing.T) {
 	}
 }
 
+// A Deposit receives its signal an hour after its start.
+type Deposit[S any] struct{ Sum workflow.Signal[S] }
+
+func (d *Deposit[S]) Run(ctx *workflow.Context, _ bool) (sum S, err error) {
+	if err := ctx.Sleep(time.Hour); err != nil {
+		return sum, err
+	}
+	return d.Sum.Receive(ctx)
+}
+
+type voucherSum struct {
+	taggedSum
+	Voucher string `json:"voucher,omitempty"`
+}
+
+func deposits[S any]() *sf.App {
+	return sf.New("shop", sf.Options{BacklogOrder: sf.ByArrival}, workflow.Func("deposit", Deposit[S]{}, workflow.Web(), sf.In[S]{Topic: "sums"}))
+}
+
+func TestASignalInTheInboxWaitsForCodeThatTakesItsValues(t *testing.T) {
+	for _, c := range []struct {
+		before, after *sf.App
+		says          string
+	}{
+		{deposits[couponSum](), deposits[voucherSum](), `takes the stored key "coupon"`},
+		{deposits[couponSum](), deposits[couponSum](), ""},
+		{deposits[taggedSum](), deposits[voucherSum](), ""}, // No code has known the key.
+	} {
+		wantFailure(t, failuresOf(c.before, func(k *sftest.Kit) {
+			k.Produce("sums", "a", json.RawMessage(`{"cents":500,"coupon":"A","producer":"till"}`))
+			k.Post("deposit", "a", true)
+			k.Deploy(c.after)
+			k.Advance(time.Hour)
+			if state := k.Status("deposit", "a").State; state != "done" {
+				t.Errorf("the run is %s", state)
+			}
+		}), c.says)
+	}
+}
+
 func TestMistakesOfAWorkflowThatLoseAValueFail(t *testing.T) {
 	type bill = Bill[netSum]
 	restart := func(in func(*workflow.Context) *workflow.Context) func(*bill, *workflow.Context, netSum) error {

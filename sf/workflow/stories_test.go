@@ -274,7 +274,7 @@ func linesOf(answer *protocol.Answer) (lines []storyLine) {
 
 // ownFields are those in which the engines may differ: digests and what follows from their lengths, the form of
 // values, and marks for the branches of Python.
-var ownFields = regexp.MustCompile(`^(input|given|arguments|asked|source|spent|size|seen|retry|suspends)$`)
+var ownFields = regexp.MustCompile(`^(input|given|arguments|asked|source|spent|size|seen|ignored|retry|suspends)$`)
 
 // ownWays are the other differences. Each has what both engines say in its place.
 var ownWays = map[*regexp.Regexp]string{

@@ -21,7 +21,7 @@ const (
 )
 
 func (a *address) takeSignal(m statefun.Message) error {
-	signal, _, err := a.accept(a.Signals[m.Type()], m)
+	signal, value, err := a.accept(a.Signals[m.Type()], m)
 	if signal == nil {
 		return err
 	}
@@ -41,6 +41,14 @@ func (a *address) takeSignal(m statefun.Message) error {
 		return nil
 	case a.j == nil && asker.asksFor(wire.PurposeSignal):
 		return a.refuse(wire.ReasonNoRun, statusNotFound)
+	}
+	if a.j != nil {
+		if err := a.resume(); err != nil {
+			return err
+		}
+	}
+	if !a.isAwaited(signal.Type) || a.box.count() > 0 { // Otherwise this code takes it at once.
+		signal.Ignored = a.Signals[m.Type()].ignoredKeys(signal, value)
 	}
 	if isKept, err := a.keepForRetry(signal); err != nil || a.end != nil {
 		if !isKept {
@@ -139,6 +147,9 @@ func (a *address) comeBack(w *wake) error {
 // restoreSignals gives a retried run its signals in their order: the received ones, the inbox, the
 // overflow, and those after its end.
 func (a *address) restoreSignals(h *journal, received []*packed) error {
+	for i, signal := range received { // The journal has only the keys that the code has seen.
+		received[i] = &packed{Type: signal.Type, Value: signal.Value, Bytes: signal.Bytes, At: signal.At, Ignored: []string{}}
+	}
 	first, last := slices.Concat(received, h.Unread[:h.Ahead]), slices.Clone(h.Unread[h.Ahead:])
 	for _, early := range a.box.Signals { // A signal may be in both places.
 		if !isCancel(early.Type) && !slices.ContainsFunc(last, func(p *packed) bool { return reflect.DeepEqual(p, early) }) {
@@ -198,6 +209,11 @@ func (a *address) receive() (hasReceived bool, err error) {
 
 func (a *address) handOut(signal *packed) error {
 	o := a.run.receiverOf(signal.Type)
+	if signal.Ignored != nil {
+		if err := o.result.checkWaiting(signal); err != nil {
+			return a.run.atLastUse(err)
+		}
+	}
 	seen, err := o.result.asSeen(signal)
 	if err != nil {
 		return a.run.atLastUse(unreadableSignal(signal, err))

@@ -81,8 +81,8 @@ func (w *Workflow) CheckInbox(stored []byte) (deferred int, err error) {
 		if t == nil {
 			return 0, unknown(signal.Type)
 		}
-		if _, err := t.read(signal.payload()); err != nil {
-			return 0, unreadableSignal(signal, err)
+		if err := t.checkWaiting(signal); err != nil {
+			return 0, err
 		}
 	}
 	for typename := range box.Left {

@@ -29,6 +29,9 @@ type packed struct {
 	// A signal in the inbox has its time, and a digest of its sender or its partition.
 	At     int64  `json:"at,omitzero"`
 	Source string `json:"source,omitzero"`
+	// Ignored has the keys of a waiting signal that its type did not take when it came. It is nil if that
+	// is unknown, as for the signals that 0.9.0 has stored.
+	Ignored []string `json:"ignored,omitzero"`
 }
 
 // A converter is for a type whose messages are Protobuf, and whose stored form is JSON. Its results are
