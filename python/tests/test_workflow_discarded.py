@@ -1,6 +1,5 @@
-"""A receive or a sleep whose await was forgotten gets a warning."""
+"""A receive or a sleep whose await was forgotten fails the call."""
 
-import linecache
 from datetime import timedelta
 
 import pytest
@@ -52,6 +51,12 @@ async def right(wf):
     await (wf.sleep(DAY) if wf.id else later)
 
 
+async def mapped(wf):
+    timers = []
+    timers.extend(map(wf.sleep, [DAY]))
+    await timers[0]
+
+
 def play(code):
     app = sf.App("t")
 
@@ -76,12 +81,11 @@ def play(code):
         (from_an_async_helper, "receive"),
     ],
 )
-def test_a_discarded_wait_gets_a_warning_with_its_line(code, method):
-    with pytest.warns(RuntimeWarning, match=f"write await wf.{method}") as warned:
+def test_a_discarded_wait_fails_the_call_with_its_line(code, method):
+    with pytest.raises(TypeError, match=rf"discarded.py:\d+: .* write await wf.{method}"):
         play(code)
-    assert any(each.filename == __file__ and f"wf.{method}(" in linecache.getline(__file__, each.lineno) for each in warned)
 
 
-@pytest.mark.filterwarnings("error:wf.* is never awaited")
-def test_a_wait_that_the_code_may_await_gets_none():
-    play(right)
+@pytest.mark.parametrize("code", [right, mapped])
+def test_a_wait_that_the_code_may_await_is_allowed(code):
+    play(code)

@@ -6,7 +6,6 @@ a variable, and return before it needs the timer.
 
 import dis
 import sys
-import warnings
 from functools import lru_cache
 from types import CodeType, FrameType
 from typing import Literal
@@ -15,17 +14,22 @@ from ..._app.walk import loads
 from ..._codec.invalid import PACKAGE, package_of
 
 _WITHOUT_EFFECT = ("EXTENDED_ARG", "NOP", "NOT_TAKEN", "END_SEND")
+_CALLING = frozenset(("map", "starmap"))  # These have no frame, and may keep the step, as in timers.extend(map(wf.sleep, delays)).
 
 
-def warn_if_discarded(method: str) -> None:
-    """Warns if the code throws away the step that it is about to get from the caller, a method of Workflow."""
+def refuse_discarded(method: str) -> None:
+    """Fails the call if the code throws away the step that it is about to get from the caller, a method of Workflow."""
     frame: FrameType | None = sys._getframe(2)
     while frame and package_of(frame) != PACKAGE and (use := _use(frame.f_code, frame.f_lasti)) != "kept":
-        if use == "discarded":
-            text = f"wf.{method}(…) is never awaited, so the workflow goes on at once: write await wf.{method}(…)"
-            warnings.warn(text, RuntimeWarning, stacklevel=3)
+        if not _CALLING.isdisjoint(frame.f_code.co_names):
             return
+        if use == "discarded":
+            place = f"{frame.f_code.co_filename}:{frame.f_lineno}"
+            raise TypeError(f"{place}: wf.{method}(…) is never awaited, so the workflow would go on at once: write await wf.{method}(…)")
         frame = frame.f_back
+
+
+warn_if_discarded = refuse_discarded
 
 
 @lru_cache(maxsize=1024)
