@@ -254,13 +254,13 @@ def test_each_failed_run_of_a_queue_can_be_retried():
 
 
 @pytest.mark.parametrize(("count", "size", "kept"), [(23, 0, 20), (5, 100_000, 2), (2, 300_000, 0)])
-def test_a_queue_keeps_only_so_many_earlier_runs(count, size, kept, caplog):
+def test_a_queue_keeps_only_so_many_earlier_runs(count, size, kept):
     kit, broken = failed_jobs(count, size)
     broken.clear()
     while kit.state("t/w", "x").history:
         kit.retry("t/w", "x")
     assert out(kit) == [str(count - 1 - n) for n in range(kept + 1)]
-    assert "no room" in caplog.text
+    assert ["no room for its steps" in each.reason for each in kit.dead_letters()] == [True] * (count - 1 - kept)
 
 
 def test_later_failures_do_not_keep_an_earlier_run_for_ever():

@@ -1,6 +1,6 @@
 """A message that no run takes becomes a dead letter."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, make_dataclass
 from datetime import timedelta
 
 import pytest
@@ -77,3 +77,22 @@ def test_a_signal_expires_during_an_outage_and_a_later_one_replaces_its_state():
         kit.advance(400 * HOUR)
         kit.send("t/bill", "a", Paid())
     assert len(kit.dead_letters()) == 1
+
+
+def deposits(signal):
+    app = sf.App("t", backlog_order="arrival")
+
+    @app.workflow(signals=[signal])
+    async def deposit(wf: Workflow, _: int) -> None:
+        await wf.sleep(HOUR)
+        await wf.receive(signal)
+
+    return app
+
+
+def test_a_signal_in_the_inbox_waits_for_code_that_takes_its_values():
+    kit = TestKit(deposits(Paid))
+    kit.send_all("t/deposit", "a", Paid("coupon"), 1)
+    kit.deploy(deposits(make_dataclass("Paid", [("note", str, "")])))
+    with pytest.raises(Exception, match=r"Paid\.text is stored"):
+        kit.advance(HOUR)

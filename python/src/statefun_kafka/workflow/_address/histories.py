@@ -8,6 +8,7 @@ from ..._app.messages import MILLISECOND
 from ..._codec.write import to_json
 from .._format.journal import Journal
 from .._format.paging import Damaged
+from . import untaken
 from .call import Call
 
 _MOST_EARLIER, _EARLIER_BYTES = 20, 256 << 10
@@ -30,8 +31,8 @@ def _within_limits(call: Call, earlier: list[Journal]) -> list[Journal]:
         if len(kept) < _MOST_EARLIER and (size := len(to_json(each))) <= room:
             kept.append(each)
             room -= size
-        else:
-            call.warn("the steps of an earlier failed run, for which it has no room: to run that job again, send its start again")
+        elif each.end and each.end.state == "failed":
+            untaken.give_up_start(call, each)
     return kept[::-1]
 
 

@@ -1,12 +1,15 @@
 """Gives the messages that no code takes to the worker, which keeps them as dead letters."""
 
 from collections.abc import Iterable
+from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 
 from ..._app.messages import UNTAKEN
 from ..._app.types import Value
-from .._format.journal import CANCEL, Packed
-from .._format.values import wire
+from .._definition import version_for
+from .._format.journal import CANCEL, Journal, Packed
+from .._format.values import pack, wire
+from .._messages import Misfit
 from .call import Call
 
 ENDED = "its run has ended"
@@ -22,6 +25,15 @@ def give_up_signals(call: Call, signals: Iterable[Packed], reason: str) -> None:
     for signal in signals:
         if signal.type != CANCEL:
             give_up(call, Value(signal.type, wire(signal)), reason)
+
+
+def give_up_start(call: Call, history: Journal) -> None:
+    """Keeps the job of a failed run whose history finds no room. A kept form is no message, so the start is written anew if it can be."""
+    start = history.start
+    with suppress(Misfit, ValueError):
+        start = pack(version_for(call.definition.versions, start).start.unpack(start), call.namespace)
+    reason = f"its run {history.run} has failed, and later failures leave no room for its steps: a replay takes all steps again"
+    call.context(call.key).send(call.definition.name, call.id, Value(start.type, wire(start)), headers={UNTAKEN: reason})
 
 
 def give_up_again(call: Call, message: Value, reason: str) -> None:
