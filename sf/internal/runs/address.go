@@ -162,7 +162,8 @@ func (a *address) take(m statefun.Message) error {
 			return err
 		}
 	}
-	if version, _ := strconv.Atoi(header(m, wire.VersionHeader)); version > 1 && a.isVersionMeant() && version > a.highestVersion() {
+	known := strings.TrimPrefix(header(m, wire.VersionHeader), wire.AnewVersion)
+	if version, _ := strconv.Atoi(known); version > 1 && a.isVersionMeant() && version > a.highestVersion() {
 		return a.tooOld("the sender of its start knows", version)
 	}
 	switch {

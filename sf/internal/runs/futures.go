@@ -80,7 +80,8 @@ func (s *Scope) await(ops ...*Op) (first int, err error) {
 	for _, o := range ops {
 		o.isAwaited = true
 	}
-	if first = s.takeInTime(ops); first >= 0 {
+	first = s.takeInTime(ops)
+	if first >= 0 {
 		return first, nil
 	}
 	if refused := slices.IndexFunc(ops, func(o *Op) bool { return o.err != nil }); refused >= 0 {

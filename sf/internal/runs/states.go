@@ -136,7 +136,7 @@ func (s *states) lastEnd() (*ended, error) {
 	if h == nil {
 		return nil, err
 	}
-	return &ended{State: h.End.State, At: h.End.At, Asked: h.Asked, Run: h.Run, First: h.First, Result: packFailure(h.End.Reason)}, nil
+	return &ended{State: h.End.State, At: h.End.At, Asked: h.Asked, Alike: h.Alike, Run: h.Run, First: h.First, Result: packFailure(h.End.Reason)}, nil
 }
 
 // readHistory returns nil if there is none, and with an error. Only a whole history has all its entries.
