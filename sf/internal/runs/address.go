@@ -127,7 +127,7 @@ func (a *address) note(ctx *statefun.Context, m statefun.Message) {
 	at, isIdentified := ctx.MessageTime()
 	a.ctx, a.at, a.id, a.from, a.probe, a.message = ctx, at.UnixMilli(), "", nil, nil, m
 	if isIdentified {
-		a.id = ctx.MessageID()
+		a.id = statefun.MessageIDOf(ctx)
 	}
 	if a.id == "" { // as for the message of an operator
 		a.id = rand.Text()
