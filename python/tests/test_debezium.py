@@ -139,7 +139,7 @@ def test_a_number_for_a_time_is_invalid(cls):
     if pydantic:
         reader = Reader(model_of("Row", at=cls | None))
         for each in [data, b'{"at":"86400"}', b'{"at":60.5}'] * 2:
-            with pytest.raises(ValueError, match=r"unit is not known.*val_temporal_unit"):
+            with pytest.raises(ValueError, match="val_temporal_unit" if cls in (datetime, date) else "declare an int"):
                 reader.read(each)
 
 

@@ -14,6 +14,7 @@ UNIT_SETTINGS = ("val_temporal_unit", "ser_json_temporal", "ser_json_timedelta")
 """With one of these settings, a pydantic model has chosen how its times are written."""
 
 _REMEDY = 'declare an int, or write value_format="debezium" for the JSON of Debezium'
+_PYDANTIC_REMEDY = 'give the model val_temporal_unit="seconds" or "milliseconds", or declare an int'
 _is_number = re.compile(r"[-+]?[\d.]+(?:[eE][-+]?\d+)?").fullmatch
 
 
@@ -24,6 +25,6 @@ class Time(Scalar):
         fixed = super().fix(value, memo)
         by_pydantic = self.mode is Mode.PYDANTIC
         if type(fixed) in (int, float) or (by_pydantic and type(fixed) is str and _is_number(fixed)):
-            unit = 'give the model val_temporal_unit="seconds" or "milliseconds", or ' if by_pydantic else ""
-            raise ValueError(f"a number is no {self.cls.__name__}, because its unit is not known: {unit}{_REMEDY}")
+            remedy = _PYDANTIC_REMEDY if by_pydantic and self.cls in (datetime, date) else _REMEDY
+            raise ValueError(f"a number is no {self.cls.__name__}, because its unit is not known: {remedy}")
         return fixed
