@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/readback"
 	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/roundtrip"
 )
 
@@ -87,7 +88,7 @@ func (w Windows[M, V]) Function(name TypeName) Function {
 	if err := cmp.Or(w.checkDurations(), w.checkCode()); err != nil {
 		return Function{Type: name, States: []State{refusal{recentWindows, err}}, Invoke: func(*Context, Message) error { return err }}
 	}
-	f := &windowFunction[M, V]{Windows: w, roundTrip: roundtrip.PlanOf(reflect.TypeFor[V]())}
+	f := &windowFunction[M, V]{Windows: w, roundTrip: roundtrip.PlanOf(reflect.TypeFor[V]()), guard: readback.Of(reflect.TypeFor[V]())}
 	invoke := f.invoke
 	f.code = reflect.ValueOf(invoke).Pointer()
 	f.store = newWindowStore(w.Keep, w.overlap(), f.keysOf)

@@ -92,6 +92,9 @@ func (f *windowFunction[M, V]) encode(held *heldWindows[V], e *windowEntry) erro
 	}
 	delete(held.values, e.windowKey)
 	encoded, err := json.Marshal(&v.value)
+	if err == nil {
+		err = f.guard.CheckHalves(reflect.ValueOf(&v.value).Elem(), encoded)
+	}
 	if err != nil {
 		return fmt.Errorf("save the value of a window: %w", notInvalid(err))
 	}

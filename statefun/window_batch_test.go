@@ -80,6 +80,8 @@ type evenSum int
 
 func (s evenSum) MarshalJSON() ([]byte, error) { return json.Marshal(int(s) / 2 * 2) }
 
+func (s *evenSum) UnmarshalJSON(text []byte) error { return json.Unmarshal(text, (*int)(s)) }
+
 func TestBatchesChangeNeitherStoredWindowsNorResults(t *testing.T) {
 	type bounds struct {
 		Start int64 `json:"start"`

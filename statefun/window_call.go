@@ -9,6 +9,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/lenient"
+	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/readback"
 	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/roundtrip"
 	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/unread"
 )
@@ -21,6 +22,7 @@ type windowFunction[M, V any] struct {
 	namedEarly sync.Once
 	code       uintptr         // of the Invoke that Windows.Function returns
 	roundTrip  *roundtrip.Plan // nil if V must be stored after each message
+	guard      *readback.Guard
 }
 
 const (

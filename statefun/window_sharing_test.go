@@ -243,7 +243,6 @@ func TestWhatJSONChangesDoesNotMakeAWindowDependOnItsBatches(t *testing.T) {
 }
 
 func TestATypeThatJSONReadsOtherwiseDoesNotMakeAWindowDependOnItsBatches(t *testing.T) {
-	t.Run("a method for reading", batchesChangeNothing(false, func(v *halvedOnReading, e edit) { *v += halvedOnReading(e.N) }))
 	t.Run("a pointer to nil", batchesChangeNothing(false, func(v **[]int, e edit) {
 		if *v == nil {
 			*v = new([]int)
@@ -251,6 +250,14 @@ func TestATypeThatJSONReadsOtherwiseDoesNotMakeAWindowDependOnItsBatches(t *test
 			**v = append(**v, e.N)
 		}
 	}))
+}
+
+func TestAWindowRefusesAValueThatHalfAnEncodingChanges(t *testing.T) {
+	f := tipWindows(func(v *halvedOnReading, _ hourlyTips) error {
+		*v += 10
+		return nil
+	})
+	mustContain(t, fmt.Sprint(statefuntest.New(t, f).Try(driverAda, tipAt(5, 0))), "MarshalJSON")
 }
 
 func TestAFloatThatJSONRefusesFailsItsMessageInABatchToo(t *testing.T) {
