@@ -76,8 +76,8 @@ func (l *largeStates) forgetOld() {
 	maps.DeleteFunc(l.all, func(_ stateOf, s largeState) bool { return time.Since(s.written) > warnFor })
 }
 
-// Hindrances reports the state that is nearest to its limit, while there is time to do something about it.
-func (c *Calls) Hindrances() []control.Hindrance {
+// largeStateHindrances reports the state that is nearest to its limit, while there is time to do something about it.
+func (c *Calls) largeStateHindrances() []control.Hindrance {
 	l := &c.large
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -40,8 +40,7 @@ type pass struct {
 }
 
 // errGoexit is the failure of a function that ended the goroutine on which it was called.
-var errGoexit = &invoker.Error{Kind: invoker.KindPanic, URL: "in-process", Attempts: 1,
-	Err: errors.New("the function ended its goroutine (runtime.Goexit, which the FailNow of a test calls too)")}
+var errGoexit = errors.New("the function ended its goroutine (runtime.Goexit, which the FailNow of a test calls too)")
 
 // work does the step for one call after the other.
 func (p *pass) work() { p.workFrom(p.next()) }
@@ -51,7 +50,7 @@ func (p *pass) workFrom(t ticket) {
 	cache := newScratch()
 	defer cache.release()
 	for ; t.Call != nil; t = p.next() {
-		t.cache = cache
+		t.cache, t.loan.pass, cache.isLate = cache, p, false
 		p.workOn(t)
 	}
 }
@@ -67,18 +66,29 @@ func (p *pass) help() {
 
 // workOn does the step for one call.
 func (p *pass) workOn(t ticket) {
-	returned := false
+	s, returned := t.cache, false
 	defer func() {
 		if !returned { // else the call's address would wait for ever, and say nothing
-			protocol.ResetAnswer(&t.Answer)
-			t.Err, t.Ended = errGoexit, time.Now()
-			p.finish(t)
-			p.on.run(p.work)
+			p.afterGoexit(t, s)
 		}
 	}()
 	p.step(t.Call)
 	returned = true
+	if !s.isLate {
+		p.finish(t)
+	}
+}
+
+// afterGoexit fails the call whose function has ended the goroutine, and lets another one go on.
+func (p *pass) afterGoexit(t ticket, s *scratch) {
+	if !s.takeBack() {
+		t.loan.calls.abandoned.remove(s) // The field never changes.
+		return
+	}
+	protocol.ResetAnswer(&t.Answer)
+	t.failInProcess(&invoker.Error{Kind: invoker.KindPanic, Err: errGoexit})
 	p.finish(t)
+	p.on.run(p.work)
 }
 
 // next takes a call that has not begun the step, or returns an empty ticket.
@@ -97,7 +107,7 @@ func (p *pass) next() (t ticket) {
 
 // finish notes that a call has ended the step. The last one passes on all that are done.
 func (p *pass) finish(t ticket) {
-	t.cache = nil
+	t.cache, t.loan.pass = nil, nil
 	p.mu.Lock()
 	p.calls[p.done] = t
 	p.done++

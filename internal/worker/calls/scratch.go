@@ -17,6 +17,9 @@ type scratch struct {
 	series   invoker.Series
 	contexts dispatch.Contexts
 	request  protocol.Request // of the running call in process; a function keeps none of its lists
+	answer   protocol.Answer  // of that call, until takeBack
+	lent     *Call            // that call
+	isLate   bool             // the loop has taken the last call
 
 	labels, labelsOf context.Context // see restoreLabels
 }
@@ -40,5 +43,6 @@ func (s *scratch) release() {
 	s.series.End()
 	s.contexts.End()
 	s.request = protocol.Request{States: emptied(s.request.States[:cap(s.request.States)])}
+	s.answer = protocol.Answer{}
 	scratches.Put(s)
 }
