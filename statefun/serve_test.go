@@ -10,8 +10,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/steps"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
@@ -99,6 +101,43 @@ func testServeLetsRunningCallsEnd(t *testing.T) {
 	if err := <-s.result; err != nil {
 		t.Errorf("Serve returned %v", err)
 	}
+}
+
+func TestTheHealthCheckFailsWhileAStepIsStuckInAllItsPlaces(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		release := make(chan struct{})
+		step := &steps.Step{Name: "s", Timeout: time.Second, Concurrent: 1, Bind: func(*steps.Request) (func(context.Context) steps.Report, error) {
+			return func(context.Context) steps.Report { <-release; return steps.Report{Error: "late"} }, nil
+		}}
+		h, err := statefun.NewHandler(statefun.Function{Type: "example/f", States: []statefun.State{statefun.StepsAsState([]*steps.Step{step})},
+			Invoke: func(*statefun.Context, statefun.Message) error { return nil }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		l, err := memnet.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		go h.Serve(t.Context(), l)
+		ask := func(method, body string) int {
+			r, _ := http.NewRequest(method, "http://"+l.Addr().String(), strings.NewReader(body))
+			r.Close = true
+			answer, err := memnet.HTTPClient().Do(r)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer answer.Body.Close()
+			_, _ = io.Copy(io.Discard, answer.Body)
+			return answer.StatusCode
+		}
+		ask(http.MethodPost, `{"step":"s","key":"k","attempt":1,"tag":"t","arguments":1}`)
+		stuck := ask(http.MethodGet, "")
+		close(release)
+		synctest.Wait()
+		if freed := ask(http.MethodGet, ""); stuck != http.StatusServiceUnavailable || freed != http.StatusOK {
+			t.Errorf("the health check has status %d while the step is stuck, and %d afterwards", stuck, freed)
+		}
+	})
 }
 
 func TestServeCutsOffWhatRunsTooLong(t *testing.T) {

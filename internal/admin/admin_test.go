@@ -87,6 +87,13 @@ func TestAnswers(t *testing.T) {
 		})
 	}
 
+	virtual.Subtest(t, "not alive", func(t *testing.T) {
+		s := serve(t, admin.Config{Alive: func() error { return errors.New("stuck") }})
+		if status, body := get(t, s, "/healthz"); status != 503 || body != "stuck\n" {
+			t.Fatalf("GET /healthz: %d %q", status, body)
+		}
+	})
+
 	virtual.Subtest(t, "metrics", func(t *testing.T) {
 		reg := prometheus.NewRegistry()
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "statefun_test_answer_total", Help: "An answer."}, func() float64 { return 42 }))

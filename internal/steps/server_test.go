@@ -160,14 +160,20 @@ func TestFunctionThatIgnoresItsDeadlineKeepsItsPlace(t *testing.T) {
 		if a := l.ask(requestFor("b"), time.Hour); a.Busy != "PT1S" || a.Stuck || a.started != "" {
 			l.Errorf("a request without a place has got %+v", a)
 		}
+		if err := l.Health(); err != nil {
+			l.Errorf("a step that is only slow fails the health check: %v", err)
+		}
 		if a := <-first; a.Took != 90_000 || !strings.Contains(a.Error, "may still have an effect") {
 			l.Errorf("the attempt that hangs has got %+v", a)
 		}
 		if a := l.ask(requestFor("b"), time.Hour); !a.Stuck || !strings.Contains(a.Error, "restart this process") {
 			l.Errorf("a request behind it has got %+v", a)
 		}
+		if l.Health() == nil {
+			l.Error("the health check passes")
+		}
 		time.Sleep(time.Hour)
-		if l.ask(requestFor("b"), time.Second); l.calls.Load() != 2 {
+		if l.ask(requestFor("b"), time.Second); l.calls.Load() != 2 || l.Health() != nil {
 			l.Error("the place has not become free")
 		}
 	})

@@ -124,3 +124,6 @@ func expectFeatures(declared *states.Registry, m *module.Module) {
 		declared.ExpectForgetting()
 	}
 }
+
+// Alive returns an error while the worker has a fault that only a restart of its process cures. Any goroutine may call it.
+func (w *Worker) Alive() error { return w.given.Steps.Health() }

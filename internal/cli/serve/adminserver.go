@@ -37,7 +37,7 @@ func (a *adminServerFlags) add(flags *pflag.FlagSet) {
 func (a *adminServerFlags) listen(p *cli.Program, w *worker.Worker, metrics *prometheus.Registry) (*admin.Server, error) {
 	server, err := admin.New(admin.Config{
 		Addr: a.addr, Gatherer: metrics, Registerer: metrics, Logger: p.Log, Listen: p.Network.Listen, Dial: p.Network.Dial,
-		Checks: []admin.Check{{Name: "worker", Ready: w.Ready}},
+		Checks: []admin.Check{{Name: "worker", Ready: w.Ready}}, Alive: w.Alive,
 		Worker: w.Control(), Web: w.Web(), Version: p.Version, Access: a.access, Masked: a.masked, Descriptors: a.descriptors, Advertise: a.advertise,
 	})
 	if err != nil {
