@@ -3,10 +3,12 @@ package statefun_test
 import (
 	"bytes"
 	"math"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"weak"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
@@ -70,6 +72,26 @@ func TestAMessageThatIsKeptInProcessStaysValidAndHasOneCopy(t *testing.T) {
 		if !bytes.Equal(got, []byte{byte(i)}) || &got[0] != &other[0] {
 			t.Errorf("message %d has the bytes %v at %p and at %p", i, got, got, other)
 		}
+	}
+}
+
+func TestAKeptHeaderKeepsNoMessageAlive(t *testing.T) {
+	var kept [][]byte
+	var message weak.Pointer[byte]
+	call := statefun.InProcess(handler(t, func(_ *statefun.Context, m statefun.Message) error {
+		message = weak.Make(&m.Bytes()[0])
+		value, _ := m.Header("k")
+		kept = append(kept, value, m.Headers()[0].Value)
+		return nil
+	}))
+	request := requestWith(nil)
+	request.Invocations[0] = protocol.AppendIngressInvocation(nil, "test/raw", make([]byte, 200_000), protocol.KafkaHeader{Key: "k", Value: []byte("v")})
+	if err := call(t.Context(), request, &protocol.Answer{}); err != nil {
+		t.Fatal(err)
+	}
+	runtime.GC()
+	if isAlive := message.Value() != nil; isAlive || string(bytes.Join(kept, nil)) != "vv" {
+		t.Errorf("the headers are %q, and their message is alive: %v", kept, isAlive)
 	}
 }
 

@@ -1,6 +1,7 @@
 package statefun
 
 import (
+	"bytes"
 	"fmt"
 	"iter"
 	"log/slog"
@@ -66,31 +67,25 @@ func (m Message) TypedValue() TypedValue {
 }
 
 // Headers are the headers that came with the message, in their order, with duplicates. There are none unless the
-// ingress forwards those of its records, or the sender has set some.
+// ingress forwards those of its records, or the sender has set some. They are copies, so to keep one keeps no message.
 func (m Message) Headers() []Header {
-	if m.hasHeaders {
-		m.own()
-	}
 	var headers []Header
 	for h := range m.metadata() {
 		if !isReserved(h.Key) {
-			headers = append(headers, Header{Key: strings.Clone(h.Key), Value: h.Value})
+			headers = append(headers, Header{Key: strings.Clone(h.Key), Value: bytes.Clone(h.Value)})
 		}
 	}
 	return headers
 }
 
-// Header is the value of the last header of that key, as Kafka has it.
+// Header is a copy of the value of the last header of that key, as Kafka has it.
 func (m Message) Header(key string) (value []byte, found bool) {
-	if m.hasHeaders {
-		m.own()
-	}
 	for h := range m.metadata() {
 		if h.Key == key && !isReserved(key) {
 			value, found = h.Value, true
 		}
 	}
-	return value, found
+	return bytes.Clone(value), found
 }
 
 // Origin tells where in Kafka the message's record lies, as far as the runtime forwards it.
