@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -71,6 +72,25 @@ func TestCodeThatBlocksFailsItsCall(t *testing.T) {
 		expectError(t, l.Try(l.start), "has not reached a wait within 10s", "replay_test.go:")
 		time.Sleep(time.Hour)
 		l.expect("unknown", "")
+	})
+}
+
+func TestCodeThatBlocksGetsNoSecondCopyUntilItHasEnded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var copies atomic.Int32
+		release := make(chan struct{})
+		l := newLab(t, func(*Flow, *workflow.Context) (string, error) {
+			copies.Add(1)
+			<-release
+			return "", nil
+		})
+		for range 3 {
+			expectError(t, l.Try(l.start), "has not reached a wait within 10s")
+		}
+		equal(t, copies.Load(), int32(1))
+		close(release)
+		synctest.Wait()
+		equal(t, l.Try(l.start), nil)
 	})
 }
 

@@ -21,6 +21,8 @@ type Cache struct {
 	byUse    list.List // of *cached, the latest first
 	bytes    int
 	isClosed bool
+
+	blocked blockedRuns // the goroutines that could not be ended
 }
 
 type cached struct {

@@ -69,7 +69,8 @@ type run struct {
 	narrowings []narrowing // that the journal does not have yet
 
 	resume chan struct{}
-	parked chan struct{} // is closed when the goroutine has ended
+	parked chan struct{}          // is closed when the goroutine has ended
+	atEnd  atomic.Pointer[func()] // is set by abandon, or else by the end of the goroutine
 }
 
 // An Op is a step as the code has begun it.
@@ -120,6 +121,9 @@ func (r *run) replay() (err error) {
 	if r.code, err = r.codeOf(r.j); err != nil {
 		return err
 	}
+	if err = r.Cache.blocked.refusal(r.self); err != nil {
+		return err
+	}
 	for _, e := range r.j.Steps {
 		if e.Done > 0 {
 			r.results = append(r.results, e)
@@ -158,7 +162,7 @@ func (r *run) goLive() error {
 }
 
 func (r *run) body() {
-	defer close(r.parked)
+	defer r.noteEnd()
 	defer func() {
 		if value := recover(); value != nil {
 			r.notePanic(value)
@@ -235,11 +239,7 @@ func (r *run) await() error {
 	select {
 	case <-r.parked:
 	case <-limit.C:
-		r.blame(r.atLastUse(fmt.Errorf("the code of the workflow has not reached a wait within %s after this line: "+
-			"time.Sleep, channels, locks and the network belong in a step. A loop must end at an error, and not select a ready Future again", blockedAfter)))
-		if !r.isDead.Swap(true) {
-			close(r.resume)
-		}
+		r.abandon()
 	}
 	return r.firstBug()
 }
