@@ -21,6 +21,7 @@ const (
 	HindranceTimersWait      = "timers-wait"      // timers, expiry or sorted records wait for earlier messages
 	HindranceTimersOvertake  = "timers-overtake"  // delayed messages no longer wait for some records
 	HindranceLargeState      = "large-state"      // a state is near the size at which its address fails
+	HindranceMultiplying     = "multiplying"      // an address answers its own messages with more of them
 	HindranceTableLoads      = "table-loads"      // other topics wait for a topic with first: true
 	HindranceTopicChanged    = "topic-changed"    // Kafka may delete state or messages, or has deleted state
 	HindranceNotRead         = "not-read"         // a partition has records and is not paused, but its reading stands still
@@ -28,7 +29,7 @@ const (
 
 // Hindrance is a problem that one worker finds by itself.
 type Hindrance struct {
-	Kind   string     `json:"kind" enum:"not-ready,open-transaction,recording,canary-down,canary-ended,mostly-invalid,code-differs,skipping,limit,slow-call,draining,retrying,clients-wait,clients-fail,stopped,timers-wait,timers-overtake,large-state,table-loads,throttled,topic-changed,not-read"`
+	Kind   string     `json:"kind" enum:"not-ready,open-transaction,recording,canary-down,canary-ended,mostly-invalid,code-differs,skipping,limit,slow-call,draining,retrying,clients-wait,clients-fail,stopped,timers-wait,timers-overtake,large-state,multiplying,table-loads,throttled,topic-changed,not-read"`
 	What   string     `json:"what" doc:"One sentence, without a full stop"`
 	Why    string     `json:"why,omitempty" doc:"What is known of the cause"`
 	Since  *time.Time `json:"since,omitempty" doc:"When it began, if it is known"`

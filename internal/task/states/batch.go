@@ -41,6 +41,8 @@ type known struct {
 	key, expiryKey []byte // nil: the id is long, see keyOf
 	row, expiryRow []byte
 	rowKnown       bool
+	uncommitted    bool // the store may not have the row
+	dropped        bool // see DropStored
 	stamped        bool // there may be an expiry row
 	expiryKnown    bool
 	value          state.Value
@@ -97,6 +99,7 @@ func (st *Backend) Attach(b *Batch, endBefore func(millis int64)) {
 		k := &b.states[i]
 		k.spec, k.key = specs[i], state.AppendValueKey(st.rows.Room(rows.KeyRoom(&b.Target)+len(specs[i].Name)), b.Target, specs[i].Name)
 		k.row, k.rowKnown = st.rows.Uncommitted(k.key)
+		k.uncommitted = k.rowKnown
 		if mapstate.IsType(k.spec.Type) {
 			k.asMap = st.attachMap(b, &k.spec)
 		} else if stamped || k.spec.Mode != protocol.ExpireNone {
@@ -231,6 +234,39 @@ func (b *Batch) StateBytes() (n int) {
 		n += len(b.states[i].value.Bytes)
 	}
 	return n
+}
+
+// UncommittedBytes is the size of the values that Attach has found. The batch holds them until it ends.
+func (b *Batch) UncommittedBytes() (n int) {
+	for i := range b.states {
+		if k := &b.states[i]; k.uncommitted {
+			n += len(k.row)
+		}
+	}
+	return n
+}
+
+// DropStored lets go of the values that Complete has read from the store, until ReadDropped.
+func (b *Batch) DropStored() {
+	for i := range b.states {
+		if k := &b.states[i]; !k.uncommitted && k.asMap == nil && k.row != nil {
+			k.row, k.rowKnown, k.value, k.dropped = nil, false, state.Value{}, true
+		}
+	}
+}
+
+// ReadDropped is Complete for the values that DropStored has let go of.
+func (b *Batch) ReadDropped(get func(key []byte) ([]byte, error), now time.Time) error {
+	for i := range b.states {
+		if k := &b.states[i]; k.dropped {
+			k.dropped = false
+			if err := b.complete(k, get, now); err != nil {
+				b.read = false
+				return fmt.Errorf("state %q of %s: %w", k.spec.Name, b.Target, err)
+			}
+		}
+	}
+	return nil
 }
 
 // HasStateOf reports whether the function has declared a state of a type.

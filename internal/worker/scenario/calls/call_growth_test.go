@@ -1,0 +1,71 @@
+package calls
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/lab"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+)
+
+func TestCallsWithLargeStatesWaitForMemoryWhileOthersGoOn(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		const ids, stateBytes, fitting = 30, 200_000, 10 // in 2 MiB
+		g := lab.NewGate()
+		hang := g.Hanging(func(string) bool { return true }, func(_ context.Context, call *lab.Call, r *lab.Reply) error {
+			r.Egress("test/out", "out", call.Target.ID, fmt.Sprint(strings.Count(string(call.States["count"]), "x")))
+			return nil
+		})
+		l := lab.New(t, lab.Setting{Partitions: 1, Module: lab.Limited("readBudget: 2MiB")}, func(ctx context.Context, call *lab.Call, r *lab.Reply) error {
+			switch string(call.Arguments[0]) {
+			case "ask":
+				return hang(ctx, call, r)
+			case "fill":
+				r.Set("count", strings.Repeat("x", stateBytes))
+				return nil
+			}
+			return lab.Echo(ctx, call, r)
+		})
+		l.Up()
+		for _, message := range []string{"fill", "ask"} {
+			l.Until("all is committed", func() bool { return message == "fill" || l.GroupOffset("in", 0) == ids })
+			l.PutMany("in", 0, ids, func(i int) (string, string) { return fmt.Sprint("k", i), message })
+		}
+		l.Until("the budget is used", func() bool { return g.Held() >= fitting })
+		l.Put("in", 0, "small", "r0")
+		l.Expect("small", "1:r0")
+		time.Sleep(3 * time.Second) // The limit of calls rises while they hang.
+		if g.Held() != fitting {
+			t.Errorf("%d calls hold their states", g.Held())
+		}
+		g.Open()
+		for i := range ids {
+			l.Expect(fmt.Sprint("k", i), fmt.Sprint(stateBytes))
+		}
+	})
+}
+
+func TestAnAddressThatMultipliesItsOwnMessagesIsReported(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		const factor = 320 // Its square is a large backlog.
+		g := lab.NewGate("k")
+		l := lab.New(t, lab.Setting{Partitions: 1}, func(ctx context.Context, call *lab.Call, r *lab.Reply) error {
+			for _, a := range call.Arguments {
+				if len(a) == 3 {
+					return g.Before(ctx, "k")
+				}
+				for range factor {
+					r.Send(call.Target, string(a)+"x")
+				}
+			}
+			return nil
+		})
+		l.Up()
+		l.Put("in", 0, "k", "x")
+		l.Until("it is reported", func() bool { return l.IsHindered(control.HindranceMultiplying, "test/f/k sends itself") })
+	})
+}
