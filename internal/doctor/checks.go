@@ -84,7 +84,6 @@ var checks = []check{
 	{id: "transactions.markers", area: "transactions", promise: onceOnly, can: noBroken, rule: missingMarkers},
 	{id: "transactions.hanging", area: "transactions", promise: hostage, can: all, rule: hangingTransactions},
 	{id: "group.members", area: "group", promise: onceOnly, can: all, rule: groupMembers},
-	{id: "web.types", area: "web", promise: silent, can: adviceOnly, rule: webTypes},
 	{id: "logins.token", area: "logins", promise: hostage, can: noWarning, rule: loginsGetTokens},
 	{id: "services.reachable", area: "services", promise: hostage, can: noBroken, rule: servicesReachable},
 	{id: "code.declarations", area: "code", promise: silent, can: noWarning, rule: moduleFitsCode},

@@ -71,8 +71,6 @@ type Facts struct {
 	Services  []Service
 	Logins    []Login
 	Code      []Code
-	// AnyType are the functions to which web clients may send messages of any type.
-	AnyType []string
 	// StandbyReplicas is that of the module.
 	StandbyReplicas int
 }

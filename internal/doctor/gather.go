@@ -95,7 +95,7 @@ func begin(clients kafka.Settings, s Settings) *Facts {
 		Application: id, Mailbox: topics.Mailbox(id), Changelog: topics.Changelog(id), Addresses: strings.Join(clients.Brokers(), ","),
 		SessionTimeout: s.SessionTimeout, TransactionTimeout: s.TransactionTimeout, MaxStop: s.MaxStop,
 		Protocol: module.GroupClassic, Topics: map[string]*Topic{}, Egresses: s.Egress, Bare: s.Module.Bare,
-		AnyType: openToAnyType(s.Module), StandbyReplicas: s.Module.Application.StandbyReplicas,
+		StandbyReplicas: s.Module.Application.StandbyReplicas,
 	}
 	if s.Module.Application.GroupProtocol == module.GroupConsumer {
 		f.Protocol = module.GroupConsumer

@@ -252,7 +252,6 @@ var judgements = []judgement{
 	{"group.members", "the name is taken by another kind", func(f *Facts) { f.Group.Kind = "share" }, Broken, "type share"},
 	{"group.members", "it runs under the other protocol", func(f *Facts) { f.Group.Kind = module.GroupConsumer }, Warning, "uses protocol consumer, the module uses classic"},
 	{"group.members", "a standby is missing", func(f *Facts) { f.StandbyReplicas = 1 }, Warning, "needs 2 workers"},
-	{"web.types", "a function takes any type", func(f *Facts) { f.AnyType = []string{"a/f"} }, Warning, "a/f: web clients can send it messages of any type"},
 	{"logins.token", "one gets no token", func(f *Facts) { f.Logins = []Login{{For: "a/*", Error: "invalid_client"}} }, Broken, "a/*: invalid_client"},
 	{"logins.token", "none was fetched", func(f *Facts) { f.Logins = []Login{{Skipped: "--endpoints=false"}} }, Unknown, "--endpoints=false"},
 	{"clusters.elsewhere", "all output is elsewhere", func(f *Facts) {

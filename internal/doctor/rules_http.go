@@ -6,8 +6,6 @@ import (
 	"net"
 	"net/url"
 	"os"
-
-	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
 // Service is what an HTTP egress sends requests to.
@@ -84,24 +82,4 @@ func servicesReachable(f *Facts) []verdict {
 		list = append(list, ok("no HTTP egress is known"))
 	}
 	return list
-}
-
-// openToAnyType are the functions to which web clients may send messages of any type.
-func openToAnyType(m *module.Module) (functions []string) {
-	for i := range m.HTTPIngresses {
-		for _, fn := range m.HTTPIngresses[i].Functions {
-			if len(fn.Types) == 0 && fn.ValueType != "" { // without a valueType, clients can only read
-				functions = append(functions, fn.Function.String())
-			}
-		}
-	}
-	return functions
-}
-
-func webTypes(f *Facts) (list []verdict) {
-	for _, fn := range f.AnyType {
-		list = append(list, warning("list the types that clients may send under types of the HTTP ingress",
-			"web clients can send it messages of any type, also of those that only other functions are meant to send").of(fn))
-	}
-	return append(list, ok("no function is known that takes messages of any type from web clients"))
 }

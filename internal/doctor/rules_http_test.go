@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"net"
-	"slices"
 	"testing"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/module"
 )
 
@@ -25,16 +23,5 @@ func TestServicesAreConnectedToAndGetNoRequest(t *testing.T) {
 	}})
 	if found[0].Error != "" || found[0].Skipped != "" || found[1].Error != "refused by down.test:81" {
 		t.Errorf("%+v", found)
-	}
-}
-
-func TestFunctionsWithoutTypesAreFound(t *testing.T) {
-	open, closed := protocol.TypeName{Namespace: "a", Name: "open"}, protocol.TypeName{Namespace: "a", Name: "closed"}
-	m := &module.Module{HTTPIngresses: []module.HTTPIngress{{Functions: []module.HTTPFunction{
-		{Function: open, ValueType: "a/Show"}, {Function: closed, ValueType: "a/Show", Types: []string{"a/Show"}},
-		{Function: protocol.TypeName{Namespace: "a", Name: "read"}, Read: []string{"balance"}},
-	}}}}
-	if found := openToAnyType(m); !slices.Equal(found, []string{"a/open"}) {
-		t.Errorf("found %v", found)
 	}
 }

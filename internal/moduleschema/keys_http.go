@@ -67,9 +67,8 @@ var httpIngressKeys = []row{
 			"request](http-ingress.md#the-request)"},
 	{"functions[].read", listOf(text), "none",
 		"names of the states that `GET /shop/customer/c-7` [returns](../write/web-clients.md#read-state)"},
-	{"functions[].types", listOf(text), "none: every type, with a warning",
-		"message types that clients may send besides `valueType`. Other types get status 415. With this list, a `PUT` needs an " +
-			"`Idempotency-Key`"},
+	{"functions[].types", listOf(text), "none",
+		"message types that clients may send besides `valueType`. Other types get status 415"},
 	{"functions[].headers functions[].query", listOf(text), "none",
 		"[headers and query parameters](http-ingress.md#headers-and-the-query) that reach the function"},
 	{"functions[].anonymous", boolean, "`false`",

@@ -23,6 +23,9 @@ var steps = []step{
 		inGo("docs/operate/workflows.md", "shop"),
 		inGo("docs/write/go-workflows.md", "shop"),
 	}},
+	{quotation: "A record of another type becomes a dead letter", edits: []edit{
+		{"docs/write/topics.md", `TypeField: "type",`, `TypeField: "type", SkipOtherTypes: true,`},
+	}},
 	{quotation: "Give each saga [`times_out`]", edits: []edit{
 		{"examples/order-python/order.py", `(topic="orders")`, `(topic="orders", times_out=["stock", "card"])`},
 	}},
