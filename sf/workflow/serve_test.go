@@ -29,7 +29,7 @@ func TestTheHandlerServesStepsAndSaysWhenARunDoesNotFit(t *testing.T) {
 	equal(t, strings.Contains(report.Body.String(), `"value":"receipt for o-1"`), true)
 	equal(t, post([]byte(`{"step":"charge","key":"l","attempt":1,"tag":"t","arguments":{"tip":5}}`)).Code, http.StatusMisdirectedRequest)
 
-	states := []protocol.StateValue{{Name: wire.JournalState, Type: wire.JournalType, Value: []byte(`{"format":5}`), Present: true}}
+	states := []protocol.StateValue{{Name: wire.JournalState, Type: wire.JournalType, Value: []byte(`{"format":6}`), Present: true}}
 	for _, name := range []string{wire.StatusState, wire.InboxState, wire.EarlyState, wire.EndedState, wire.HistoryState} {
 		states = append(states, protocol.StateValue{Name: name})
 	}

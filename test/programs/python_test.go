@@ -29,7 +29,7 @@ func TestWorkflowsGoOnWithAnotherPythonPackage(t *testing.T) {
 // today's, while the program moves to other versions.
 func TestNumberedRunsGoOnWithARelease(t *testing.T) {
 	python := pythonToday(t, releasedPackage(t).write(t))
-	must(t, sdks.Pytest(t.Context(), python, "python", t.TempDir(), "numbered.py", "numbered_in_both.py"))
+	must(t, sdks.Pytest(t.Context(), python, "python", t.TempDir(), "numbered.py", "numbered_in_both.py", "restarts.py"))
 }
 
 // TestRandomWorkflowsAlternateWithAReleasedPackage runs 10 seeds, or as many as STATEFUN_TEST_SEEDS says.

@@ -54,7 +54,7 @@ func testARunIsShownWithItsSteps(t *testing.T) {
 	clitest.HasInOrder(t, out, "shop/cart/over: done", "shop/Receipt 7")
 
 	app.SetState(clitest.Cart("plain"), "journal", "shop/Journal", []byte(`{"format":1}`))
-	app.SetState(clitest.Cart("newer"), "journal", workflow.JournalType, []byte(`{"format":5}`))
+	app.SetState(clitest.Cart("newer"), "journal", workflow.JournalType, []byte(`{"format":6}`))
 	app.SetState(clitest.Cart("masked"), "secret", workflow.JournalType, []byte(`{"format":1}`))
 	for id, code := range map[string]int{"plain": clitest.ExitNotFound, "nobody": clitest.ExitNotFound, "newer": clitest.ExitFailure, "masked": clitest.ExitForbidden} {
 		app.Run(code, "workflows", "show", "shop/cart", id)

@@ -50,9 +50,9 @@ func TestRunsAreGroupedByWhatTheyWaitFor(t *testing.T) {
 		out, _ = clitest.Run(t, clitest.ExitOK, []string{"workflows", "-"}, clitest.WithInput(expired))
 		clitest.Has(t, out, "no run of a workflow")
 
-		newer := exported("t/f", "n", "journal", workflow.JournalType, `{"format":5}`)
+		newer := exported("t/f", "n", "journal", workflow.JournalType, `{"format":6}`)
 		out, _ = clitest.Run(t, clitest.ExitFailure, []string{"workflows", "-", "--limit", "1"}, clitest.WithInput(runsOfAnExport()+newer))
-		clitest.Has(t, out, "Not shown: 3 runs", "t/f/n: the journal has format 5")
+		clitest.Has(t, out, "Not shown: 3 runs", "t/f/n: the journal has format 6")
 		out, said := clitest.Run(t, clitest.ExitFailure, []string{"workflows", "-"}, clitest.WithInput(runsOfAnExport()+`{"function":`))
 		if clitest.Has(t, said, "line 65"); out != "" {
 			t.Errorf("of a file that breaks off, it prints %s", out)

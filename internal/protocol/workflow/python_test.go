@@ -59,7 +59,7 @@ func TestPythonHasTheSameNames(t *testing.T) {
 		"workflow/_format/journal.py":  {"CANCEL": CancelType, "FAILURE": FailureType, "RETURNED": ReturnedType, "AGAIN": AgainHeader, "ANEW": AnewHeader},
 		"workflow/_format/failures.py": {"_LONGEST_REASON": LongestReason},
 		"workflow/_format/paging.py":   {"HEAD_BYTES": HeadBytes, "TAIL_BYTES": TailBytes, "PAGE_BYTES": PageBytes, "START": startIndex},
-		"workflow/_format/rules.py":    {"SPENT_FORMAT": format},
+		"workflow/_format/rules.py":    {"ANEW_FORMAT": format, "ANEW_VERSION": AnewVersion},
 		"workflow/_format/limits.py": {
 			"STEP_BYTES": StepBytes, "CALLERS": Callers, "CALLERS_BYTES": CallersBytes, "MESSAGE_BYTES": MessageBytes, "INBOX_BYTES": InboxBytes,
 			"OVERFLOW_BYTES": OverflowBytes,

@@ -26,7 +26,7 @@ const (
 )
 
 // format is the newest format of a journal that this package knows.
-const format = 4
+const format = 5
 
 // Run is what one address has stored. Status and Journal are nil unless a run is under way.
 type Run struct {

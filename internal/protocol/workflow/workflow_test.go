@@ -83,7 +83,7 @@ func TestSignalsAndStartsThatGoRoundAreCounted(t *testing.T) {
 func TestAJournalOfAnotherFormatIsNotGuessedAt(t *testing.T) {
 	t.Parallel()
 	for value, want := range map[string]string{
-		`{"format":5,"steps":"other"}`: "has format 5, and this program knows up to 4",
+		`{"format":6,"steps":"other"}`: "has format 6, and this program knows up to 5",
 		`{"steps":[], "format": 10}`:   "has format 10",
 		`{"steps":[]}`:                 "names no format",
 		`{"format"`:                    "cannot be read",

@@ -130,6 +130,9 @@ func (a *address) begin(j *journal) error {
 		j.Version = version
 		j.raiseFormat(versionFormat)
 	}
+	if j.Anew != "" {
+		j.raiseFormat(anewFormat)
+	}
 	a.replace(j)
 	a.verified = 0
 	if cancel := a.box.oldest(isCancel); cancel != nil {

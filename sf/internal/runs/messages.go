@@ -46,7 +46,10 @@ func (s *Scope) Send(way *Way, id string, message reflect.Value) *Op {
 	if way.Reply != nil {
 		kind, headers = kindCall, []string{wire.WaitingHeader, r.chain()}
 	}
-	if way.Version > 1 { // An older server would drop the new fields of the start.
+	switch {
+	case r.j.Anew != "":
+		headers = append(headers, wire.VersionHeader, wire.AnewVersion+strconv.Itoa(max(way.Version, 1)))
+	case way.Version > 1: // An older server would drop the new fields of the start.
 		headers = append(headers, wire.VersionHeader, strconv.Itoa(way.Version))
 	}
 	if r.failedChildren[o.callee] {

@@ -28,8 +28,8 @@ func readHead(head []byte) (*journal, error) {
 	j := &journal{}
 	err := json.Unmarshal(head, j)
 	switch {
-	case j.Format > spentFormat:
-		return nil, newerRunError(fmt.Sprintf("its journal has the format %d, and this program knows up to %d", j.Format, spentFormat))
+	case j.Format > anewFormat:
+		return nil, newerRunError(fmt.Sprintf("its journal has the format %d, and this program knows up to %d", j.Format, anewFormat))
 	case err != nil:
 		return nil, fmt.Errorf("read the journal: %w", err)
 	case j.Format < plainFormat || len(j.Asked) != fingerprintDigits || j.Start == nil || slices.Contains(j.Steps, nil):

@@ -25,6 +25,7 @@ from .._cpython.discarded import warn_if_discarded
 from .._definition import Code, Definition, SameSteps
 from .._format.journal import AGAIN, ANEW, digest
 from .._format.names import StepName
+from .._format.rules import ANEW_VERSION
 from .._format.values import kinds_of, name_of, pack
 from .._messages import Cancel, Status, Timeout
 from .cancellation import Expired
@@ -152,7 +153,7 @@ class Workflow:
         if isinstance(called, Definition) and called.is_numbered_start(message):
             headers[VERSION] = str(called.version)
         if anew := self._run.recorder.journal.anew:
-            headers[ANEW] = anew
+            headers[ANEW], headers[VERSION] = anew, ANEW_VERSION + headers.get(VERSION, "1")
         ctx.send(to, id, message, headers=headers)
 
     def run(self, step: StepFunction[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Step[T]:
