@@ -71,7 +71,7 @@ def saga(chance, parts, numbers):
     return "saga", parts, f"saga{next(numbers)}", block, order, chance.random() < 0.3
 
 
-def application(tree, service):
+def application(tree, service, queue=True):
     app = sf.App("t")
     app.service("agency", url="http://agency.invalid")
 
@@ -85,7 +85,7 @@ def application(tree, service):
         def desk(ctx: sf.Context, what: str) -> None:
             ctx.reply("ok" if service.ask(ctx.message.id, f"{action} {what}") else Failure("refused"))
 
-        @app.workflow(f"child_{action}", queue=True)
+        @app.workflow(f"child_{action}", queue=queue)
         async def child(wf: Workflow, what: str) -> None:
             await wf.run(work, what)
 
@@ -187,7 +187,7 @@ def faults_of(seed, kit_of=None):
     chance, numbers, service = random.Random(seed), itertools.count(), Service()
     tree = saga(chance, [program(chance, chance.randrange(3), numbers) for _ in range(3)], numbers)
     towns = [f"t{n}" for n in range(next(numbers))]
-    kit = kit_of(tree, service) if kit_of else TestKit(application(tree, service), seed=seed)
+    kit = kit_of(tree, service) if kit_of else TestKit(application(tree, service, queue=seed % 2 == 1), seed=seed)
     for epoch in range(5):
         service.refused = {("book", each) for each in chance.sample(towns, min(len(towns), chance.randint(1, 2)))}
         service.refused |= {("give_back", each) for each in towns if chance.random() < 0.1}
