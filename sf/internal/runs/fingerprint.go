@@ -53,7 +53,8 @@ func (in input) canonical() string { return (&printer{isCanonical: true}).digest
 func startDigests(t *Type, start reflect.Value) (asked, alike string) {
 	var p printer
 	in := inputOf(nil, reflect.ValueOf(t.Name), start)
-	if asked = p.digest(in.values); p.hasOwnObject {
+	asked = p.digest(in.values)
+	if p.hasOwnObject {
 		alike = in.canonical()
 	}
 	return asked, alike

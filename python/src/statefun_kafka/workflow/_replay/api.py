@@ -21,7 +21,7 @@ from ..._app.service import Service
 from ..._app.steps import StepFunction
 from ..._app.types import as_message
 from ..._wire.protobuf import function_head
-from .._cpython.discarded import warn_if_discarded
+from .._cpython.discarded import refuse_discarded
 from .._definition import Code, Definition, SameSteps
 from .._format.journal import AGAIN, ANEW, digest
 from .._format.names import StepName
@@ -203,14 +203,14 @@ class Workflow:
         run, kinds = self._run, kinds_of(signal, self._app.namespace)
         if not run.recorder.definition.signals.issuperset(kinds.names):
             raise TypeError(f"{kinds.label} is no signal of {run.recorder.definition.name}: add it to signals=[…]")
-        if self._app.names_mistakes:
-            warn_if_discarded("receive")
+        if not self._run.recorder.replaying:
+            refuse_discarded("receive")
         return Step(run, run.begin_receive(kinds))
 
     def sleep(self, time: timedelta | datetime) -> Step[None]:
         """Waits for a time, or until a date, which needs a time zone."""
-        if self._app.names_mistakes:
-            warn_if_discarded("sleep")
+        if not self._run.recorder.replaying:
+            refuse_discarded("sleep")
         return Step(self._run, self._run.begin_timer("sleep", time))
 
     @contextmanager
