@@ -51,7 +51,7 @@ func TestOnceOnPostgres(t *testing.T) {
 func settings(l lab) {
 	const both = "SELECT current_setting('synchronous_commit') || ' ' || current_setting('lock_timeout')"
 	for outside, want := range map[string]string{
-		"off 0": "on 0", "local 50ms": "local 50ms", "remote_apply 1min": "remote_apply 1min", "remote_write 1d": "remote_write 1d",
+		"off 0": "local 0", "local 50ms": "local 50ms", "remote_apply 1min": "remote_apply 1min", "remote_write 1d": "remote_write 1d",
 	} {
 		commit, timeout, _ := strings.Cut(outside, " ")
 		l.exec(fmt.Sprintf("SET synchronous_commit = '%s'; SET lock_timeout = '%s'", commit, timeout))

@@ -24,7 +24,8 @@ const (
     SELECT set_config('lock_timeout', '3s', true) WHERE current_setting('lock_timeout')::interval NOT BETWEEN '1ms' AND '3s'`
 	restoreWait = "SELECT set_config('lock_timeout', current_setting('statefun.lock_timeout'), true)"
 	// The worker never repeats a call that has succeeded, so the commit has to be on the disk by then.
-	beDurable = "SELECT set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') = 'off'"
+	// With on, it would also wait for a standby, which the program has chosen not to do.
+	beDurable = "SELECT set_config('synchronous_commit', 'local', true) WHERE current_setting('synchronous_commit') = 'off'"
 
 	findHolder = "SELECT pid FROM pg_locks JOIN statefun_written ON transactionid = xmax WHERE granted AND " + ofSource + " AND stop_offset = -1"
 	// Others cannot see the row or the table that a transaction has added, so its first lock can only

@@ -255,7 +255,7 @@ def test_a_hidden_error_of_postgres_is_no_success(library, fault):
 
 
 @pytest.mark.parametrize(
-    ("commit", "timeout", "inside"), [("off", "0", "on"), ("local", "50ms", "local"), ("remote_apply", "1min", "remote_apply")]
+    ("commit", "timeout", "inside"), [("off", "0", "local"), ("local", "50ms", "local"), ("remote_apply", "1min", "remote_apply")]
 )
 def test_the_commit_is_durable_and_the_block_keeps_its_time_out(commit, timeout, inside):
     both, found = "SELECT current_setting('synchronous_commit'), current_setting('lock_timeout')", []
@@ -273,7 +273,7 @@ def test_the_commit_is_durable_even_if_the_block_turns_that_off():
                 $$ BEGIN RAISE 'the commit has %', current_setting('synchronous_commit'); END $$;
             CREATE CONSTRAINT TRIGGER tell AFTER INSERT ON numbers INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION tell()"""
         )
-        with pytest.raises(psycopg.Error, match="the commit has on"):
+        with pytest.raises(psycopg.Error, match="the commit has local"):
             store(user, partial(follow, "SET LOCAL synchronous_commit = off, insert"))
 
 

@@ -58,7 +58,8 @@ _LIMIT_WAIT = (
 )
 _RESTORE_WAIT = "SELECT set_config('lock_timeout', current_setting('statefun.lock_timeout'), true)"
 # The worker never repeats a call that has succeeded, so the commit has to be on the disk by then.
-_DURABLE = "SELECT set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') = 'off'"
+# With on, it would also wait for a standby, which the program has chosen not to do.
+_DURABLE = "SELECT set_config('synchronous_commit', 'local', true) WHERE current_setting('synchronous_commit') = 'off'"
 
 _HOLDER = f"""SELECT pid FROM pg_locks JOIN statefun_written ON transactionid = xmax
     WHERE granted AND {_PARTITION} AND stop_offset = -1"""
