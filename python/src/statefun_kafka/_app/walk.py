@@ -7,6 +7,7 @@ object, it follows the attributes whose names appear in the code that it has see
 from __future__ import annotations
 
 import dis
+import re
 import sys
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
@@ -14,7 +15,7 @@ from functools import cached_property, lru_cache, partial
 from importlib.util import resolve_name
 from inspect import getattr_static
 from itertools import islice
-from pathlib import PurePath
+from pathlib import Path
 from types import CodeType, FunctionType, MappingProxyType, MemberDescriptorType, MethodType, ModuleType
 from typing import Any
 
@@ -45,6 +46,8 @@ class Walk:
         self._packages = packages
         self._attributes = set(_CALLED_WITHOUT_A_NAME)
         self._owners: list[object] = []  # of attributes
+        self._tried_owners = 0
+        self._tried_names: set[str] = set()
         seen: dict[int, object] = {}  # It keeps the values alive, so that no id is used twice.
         waiting = list(roots)
         while waiting:
@@ -87,11 +90,14 @@ class Walk:
         if package in sys.stdlib_module_names or package == __name__.partition(".")[0]:
             return False
         file = getattr_static(sys.modules.get(str(module)), "__file__", None) or ""
-        return {"site-packages", "dist-packages"}.isdisjoint(PurePath(file).parts)
+        return not file or not _is_installed(str(file), package)
 
     def _named_attributes(self) -> Iterator[object]:
-        for owner in self._owners:
-            for name in self._attributes:
+        """Each pair of an owner and a name is tried once, so a further round costs only what is new."""
+        names, fresh = list(self._attributes), list(self._attributes - self._tried_names)
+        tried, self._tried_owners, self._tried_names = self._tried_owners, len(self._owners), set(names)
+        for index, owner in enumerate(self._owners):
+            for name in fresh if index < tried else names:
                 value = getattr_static(owner, name, None)
                 if type(value) is MemberDescriptorType:
                     with suppress(AttributeError, TypeError):  # an empty slot, or the slot of a class
@@ -116,6 +122,23 @@ class Walk:
                 self._attributes.add(operand)
             elif operation == "IMPORT_NAME":
                 yield from _imported(operand, found[index - 2][1], str(scope.get("__package__") or ""))
+
+
+@lru_cache(maxsize=4096)
+def _is_installed(file: str, package: str) -> bool:
+    """Whether an installer has put the file of a package there. With pip install --target, only its record tells."""
+    path = Path(file).resolve()
+    if not {"site-packages", "dist-packages"}.isdisjoint((*path.parts, *Path(file).parts)):
+        return True
+    top = next((each for each in (path, *path.parents) if each.stem == package), None)
+    return top is not None and top.name in _installed_in(top.parent)
+
+
+@lru_cache(maxsize=256)
+def _installed_in(folder: Path) -> set[str]:
+    """The files and folders at the top of a folder that the records of its distributions name."""
+    records = (each.read_text("utf-8", "replace") for each in folder.glob("*.dist-info/RECORD"))
+    return {re.split("[/,]", line)[0] for record in records for line in record.splitlines()}
 
 
 def closure_of(function: FunctionType) -> dict[str, object]:
