@@ -29,9 +29,6 @@ def refuse_discarded(method: str) -> None:
         frame = frame.f_back
 
 
-warn_if_discarded = refuse_discarded
-
-
 @lru_cache(maxsize=1024)
 def _use(code: CodeType, offset: int) -> Literal["discarded", "returned", "kept"]:
     """What the code does with the result of the call or the await at an offset."""
