@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"maps"
 	"math"
 	"net/http"
@@ -33,6 +34,9 @@ type bulk struct {
 	cursor string
 	newest map[int32]int64 // the newest dead letter of each partition when the operation began
 
+	preview  preview  // of a dry run
+	confirms *preview // of an earlier dry run; nil: none
+
 	mu      sync.Mutex
 	missing []Missing
 }
@@ -40,7 +44,7 @@ type bulk struct {
 // newBulk checks what is asked for, while somebody waits for the answer. It keeps the request, by which allowed identifies its sender again
 // before each change.
 func (s *Server) newBulk(ctx context.Context, in *NewOperation) (*bulk, error) {
-	b := &bulk{s: s, in: *in, by: senderOf(ctx), missing: []Missing{}}
+	b := &bulk{s: s, in: *in, by: senderOf(ctx), missing: []Missing{}, preview: preview{seed: maphash.MakeSeed()}}
 	b.by.forwarded = false // what it asks for is asked for the first time
 	b.by.request = b.by.request.Clone(context.Background())
 	b.by.request.Body = nil
@@ -87,6 +91,18 @@ func (b *bulk) allowed(ctx context.Context) (context.Context, error) {
 
 // Next implements operations.Work.
 func (b *bulk) Next(ctx context.Context) (changes []operations.Change, more bool, err error) {
+	changes, more, err = b.find(ctx)
+	return slices.DeleteFunc(changes, func(c operations.Change) bool { return !b.confirms.permits(c.(interface{ target() target }).target()) }), more, err
+}
+
+// note adds to the preview of a dry run.
+func (b *bulk) note(t target) {
+	if b.in.DryRun {
+		b.preview.add(t)
+	}
+}
+
+func (b *bulk) find(ctx context.Context) (changes []operations.Change, more bool, err error) {
 	ctx, err = b.allowed(ctx)
 	if err != nil {
 		return nil, false, err
@@ -219,6 +235,8 @@ type addressChange struct {
 // Lane implements operations.Change.
 func (*addressChange) Lane() string { return "" }
 
+func (c *addressChange) target() target { return target{address: c.at} }
+
 // Make implements operations.Change.
 func (c *addressChange) Make(ctx context.Context) error {
 	ctx, err := c.b.allowed(ctx)
@@ -226,12 +244,12 @@ func (c *addressChange) Make(ctx context.Context) error {
 		return err
 	}
 	match := ""
-	if c.b.in.Action == string(control.ActionSkip) && c.selected != nil {
+	if c.b.in.Action == string(control.ActionSkip) && (c.selected != nil || c.b.in.DryRun || c.b.confirms != nil) {
 		match, err = c.firstInput(ctx)
 		if err != nil {
 			return verdict(err)
 		}
-		if !c.isAsSelected(ctx) {
+		if !c.b.confirms.permits(target{address: c.at, message: match}) || c.selected != nil && !c.isAsSelected(ctx) {
 			return operations.ErrSettled
 		}
 	}
@@ -243,6 +261,10 @@ func (c *addressChange) Make(ctx context.Context) error {
 	})
 	switch {
 	case err == nil:
+		c.b.note(c.target())
+		if match != "" {
+			c.b.note(target{address: c.at, message: match})
+		}
 		return nil
 	case c.isSettled(ctx, err, match):
 		return operations.ErrSettled
@@ -331,6 +353,8 @@ type letterChange struct {
 // Lane implements operations.Change.
 func (c *letterChange) Lane() string { return c.lane }
 
+func (c *letterChange) target() target { return target{letter: c.at} }
+
 // Make implements operations.Change.
 func (c *letterChange) Make(ctx context.Context) error {
 	ctx, err := c.b.allowed(ctx)
@@ -343,6 +367,7 @@ func (c *letterChange) Make(ctx context.Context) error {
 		return bodyOf(c.b.s.changeLetter(ctx, &LetterInput{c.at.Partition, c.at.Offset, c.b.in.DryRun}, c.b.in.Action))
 	})
 	if err == nil {
+		c.b.note(c.target())
 		return nil
 	}
 	if status, _ := statusOf(err); status == http.StatusConflict && c.b.in.Letters == nil {

@@ -129,6 +129,10 @@ func (s *Server) addOperations() {
 	huma.Register(s.api, op, func(_ context.Context, in *OperationInput) (*body[Operation], error) {
 		return s.operation(in, (*operations.Operation).Cancel)
 	})
+	op = of("confirmOperation", "/confirm", "Make the changes that a dry run has found, and no others", access.Operate)
+	op.Method, op.DefaultStatus = http.MethodPost, http.StatusAccepted
+	op.Description += " The answer is a new operation. A dry run that is confirmed again answers with the same one."
+	huma.Register(s.api, op, s.confirmOperation)
 }
 
 // beginOperation needs this worker's name in the group: the id of an operation begins with it, so that all workers know whom to ask.
@@ -147,12 +151,24 @@ func (s *Server) beginOperation(ctx context.Context, in *struct{ Body NewOperati
 	if err != nil {
 		return nil, problem("begin an operation", err)
 	}
-	begun, err := s.operations.Begin(all[self].Name, b)
+	op, err := s.begin(all[self].Name, b)
 	if err != nil {
-		return nil, huma.ErrorWithHeaders(huma.Error429TooManyRequests(fmt.Sprintf("worker %s: %v; wait until one has ended, or cancel one", all[self].Name, err)),
+		return nil, err
+	}
+	return begun(op), nil
+}
+
+func (s *Server) begin(worker string, b *bulk) (*operations.Operation, error) {
+	op, err := s.operations.Begin(worker, b)
+	if err != nil {
+		return nil, huma.ErrorWithHeaders(huma.Error429TooManyRequests(fmt.Sprintf("worker %s: %v; wait until one has ended, or cancel one", worker, err)),
 			http.Header{"Retry-After": {"1"}})
 	}
-	return &operationBegun{Prefix + "/operations/" + url.PathEscape(begun.ID), describe(begun)}, nil
+	return op, nil
+}
+
+func begun(op *operations.Operation) *operationBegun {
+	return &operationBegun{Prefix + "/operations/" + url.PathEscape(op.ID), describe(op)}
 }
 
 func (s *Server) listOperations(ctx context.Context, _ *struct{}) (*body[OperationList], error) {
