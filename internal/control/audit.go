@@ -30,6 +30,7 @@ type AuditEntry struct {
 	Bytes    int       `json:"bytes,omitempty" doc:"Its size"`
 	Token    string    `json:"token,omitempty" doc:"Token of the delayed message that was deleted"`
 	Request  string    `json:"request,omitempty" doc:"Id of the HTTP request of the address that was retried or ended"`
+	Form     string    `json:"form,omitempty" doc:"Identifies the form of the console that has sent the message, so that it counts once"`
 
 	To     *time.Time `json:"to,omitempty" doc:"The time whose state was brought back"`
 	States []string   `json:"states,omitempty" doc:"Names of the states that were brought back; absent if all were"`

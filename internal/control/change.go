@@ -27,6 +27,9 @@ const (
 // ActionReload is that of an operator who lets workers read their module files again, in the audit.
 const ActionReload = "reload-module"
 
+// Absent is the Match of a write that must replace nothing. No ETag has a quote.
+const Absent = `"absent"`
+
 // Change is what an operator wants to have done to one address.
 type Change struct {
 	Action Action
@@ -48,6 +51,7 @@ type Change struct {
 	// whether there was one.
 	Masks func(name string) bool
 
+	Form   string // identifies the form of the console that asks, for the audit record
 	Caller string // who asks, for the audit record
 	From   string // network address of the caller
 }

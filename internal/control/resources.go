@@ -89,6 +89,7 @@ type Endpoint struct {
 type Function struct {
 	Function         string     `json:"function" doc:"namespace/name"`
 	Endpoint         string     `json:"endpoint,omitempty" doc:"Pattern of the endpoint that serves it; absent if none does"`
+	Types            []string   `json:"types,omitempty" doc:"Types of the messages that the module's ingresses give it. It may take others too"`
 	WaitingInputs    int        `json:"waitingInputs" doc:"Inputs that are not done, those in calls included"`
 	HeldMessages     int        `json:"heldMessages,omitempty" doc:"Further messages, which wait on disk behind a timer, an expiry or the watermark"`
 	WaitingAddresses int        `json:"waitingAddresses" doc:"Addresses that have such inputs"`

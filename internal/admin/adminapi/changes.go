@@ -32,7 +32,25 @@ type MatchInput struct {
 // SetStateInput is a new value of a state.
 type SetStateInput struct {
 	MatchInput
+	AddInput
 	Body NewValue
+}
+
+// AddInput keeps a write from replacing a value. It is in the query, because a worker that does not know it refuses it there, and would
+// pass over a header.
+type AddInput struct {
+	New bool `query:"new" doc:"Write only if there is no such value yet"`
+}
+
+// or returns the condition of a write that has this ETag as If-Match.
+func (in AddInput) or(match string) (string, error) {
+	switch {
+	case !in.New:
+		return match, nil
+	case match != "":
+		return "", huma.Error422UnprocessableEntity("a new value has no ETag: leave out either new or If-Match")
+	}
+	return control.Absent, nil
 }
 
 // SendInput is a message.
@@ -103,6 +121,9 @@ func (s *Server) skip(ctx context.Context, in *SkipInput) (*body[control.Committ
 // setState needs the type of a value to read its text. If the body has none, it is that of the value that exists.
 func (s *Server) setState(ctx context.Context, in *SetStateInput) (*body[control.Committed], error) {
 	match, err := s.match(&in.MatchInput)
+	if err == nil {
+		match, err = in.or(match)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +163,17 @@ func (s *Server) send(ctx context.Context, in *SendInput) (*body[control.Committ
 	if err != nil {
 		return nil, err
 	}
-	done, err := s.makeChange(ctx, in.ChangeInput, control.Change{Action: control.ActionSend, Type: in.Body.Type, Value: value})
+	form := senderOf(ctx).request.Header.Get(FormHeader)
+	if form != "" {
+		sent, err := s.sentBefore(ctx, form)
+		if err != nil {
+			return nil, problem("send to "+quoted(addressOf(ctx)), err)
+		}
+		if sent != nil {
+			return &body[control.Committed]{control.Committed{Time: sent.Time, Done: "this form has sent its message before, and counts once"}}, nil
+		}
+	}
+	done, err := s.makeChange(ctx, in.ChangeInput, control.Change{Action: control.ActionSend, Type: in.Body.Type, Value: value, Form: form})
 	if err == nil && done.Body.Retry != nil && (s.isMasked("history") || s.isMasked(workflow.HistoryType)) {
 		done.Body.Retry = &workflow.RetryPreview{Unknown: "the steps of the run are masked"}
 	}

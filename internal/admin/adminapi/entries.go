@@ -41,6 +41,7 @@ type EntryChangeInput struct {
 // SetEntryInput is a new value of an entry.
 type SetEntryInput struct {
 	EntryChangeInput
+	AddInput
 	Body NewValue
 }
 
@@ -142,7 +143,7 @@ func (s *Server) setEntry(ctx context.Context, in *SetEntryInput) (*body[control
 	if err != nil {
 		return nil, err
 	}
-	return s.changeEntry(ctx, &in.MatchInput, control.Change{Action: control.ActionSetEntry, Type: mapType, Value: value})
+	return s.changeEntry(ctx, &in.MatchInput, in.AddInput, control.Change{Action: control.ActionSetEntry, Type: mapType, Value: value})
 }
 
 // writtenMapType returns the type of the map that gets an entry. The caller may give that type, the type
@@ -169,16 +170,19 @@ func (s *Server) deleteEntry(ctx context.Context, in *EntryChangeInput) (*body[c
 	if err != nil {
 		return nil, problem(quotedMap(ctx, in.State), err)
 	}
-	return s.changeEntry(ctx, &in.MatchInput, control.Change{Action: control.ActionDeleteEntry, Type: mapType})
+	return s.changeEntry(ctx, &in.MatchInput, AddInput{}, control.Change{Action: control.ActionDeleteEntry, Type: mapType})
 }
 
 // changeEntry completes a change that has the type of its map, and makes it.
-func (s *Server) changeEntry(ctx context.Context, in *MatchInput, c control.Change) (*body[control.Committed], error) {
+func (s *Server) changeEntry(ctx context.Context, in *MatchInput, add AddInput, c control.Change) (*body[control.Committed], error) {
 	key, err := storedKey(ctx, c.Type, "key", mapkey.Parse)
 	if err != nil {
 		return nil, err
 	}
 	match, err := readTag(in.IfMatch)
+	if err == nil {
+		match, err = add.or(match)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -225,6 +225,9 @@ func mergeFunctions(all []control.Function) []control.Function {
 		}
 		m := &merged[i]
 		m.Endpoint = cmp.Or(m.Endpoint, f.Endpoint)
+		if len(m.Types) == 0 {
+			m.Types = f.Types
+		}
 		m.WaitingInputs += f.WaitingInputs
 		m.HeldMessages += f.HeldMessages
 		m.WaitingAddresses += f.WaitingAddresses

@@ -2,6 +2,7 @@
 //
 //	loop.go      what it needs of the worker and its loop
 //	control.go   what operators see of endpoints, functions and addresses; partitions.go: of partitions
+//	takes.go     the functions that a module names, and the types that it gives them
 //	request.go   how a change goes through the loop into a transaction
 //	change.go    what can be changed about an address, function.go: about a function
 //	entries.go   the entries of maps
@@ -437,6 +438,11 @@ func functionsNow(c *Control, of func(protocol.TypeName) *control.Function) {
 	for i := range m.Endpoints {
 		if fn := m.Endpoints[i].Functions; !fn.Whole() {
 			of(protocol.TypeName(fn))
+		}
+	}
+	for fn, types := range namedFunctions(m) {
+		if _, served := c.app.Router.Endpoint(fn); served {
+			of(fn).Types = types
 		}
 	}
 	for fn := range c.parts.Functions { // those that had a message since the worker began; a name that is not served may come from a mistyped message

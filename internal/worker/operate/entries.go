@@ -64,6 +64,10 @@ func (c *Control) editEntry(t *task.Task, a protocol.Address, o *control.Change)
 		return "", err
 	case masked && o.Match != "":
 		return "", fmt.Errorf("%w: map %q is masked, so no change may depend on its entries: leave If-Match out", control.ErrInvalid, o.State)
+	case o.Match == control.Absent && exists && !before.HasExpired(c.loop.Now()):
+		return "", fmt.Errorf("%w: the %s exists already", control.ErrConflict, what)
+	case o.Match == control.Absent:
+		return c.setEntry(t, a, o, what)
 	case !exists && !masked && (o.Action == control.ActionDeleteEntry || o.Match != ""):
 		return "", fmt.Errorf("%w: there is no %s", control.ErrNotFound, what)
 	case o.Match != "" && o.Match != "*" && o.Match != view.EntryOf(o.Type, o.Key, before).ETag:

@@ -28,3 +28,17 @@ func (c *Control) stillNeeded(ctx context.Context, a protocol.Address, expired [
 	})
 	return list, errors.Join(asked, err)
 }
+
+// absentOrExpired returns the Match for a new state. A value that has expired is shown nowhere, so it must not stand in the way.
+func (c *Control) absentOrExpired(ctx context.Context, a protocol.Address, name string) (match string, err error) {
+	found, err := c.worker.View(ctx, a)
+	if err != nil {
+		return "", err
+	}
+	for _, v := range found.Expired {
+		if v.Name == name {
+			return v.ETag, nil
+		}
+	}
+	return control.Absent, nil
+}

@@ -81,6 +81,9 @@ func (e *address) plan(c control.Change) (apply func(), err error) {
 func (e *address) planState(c control.Change) (apply func(), err error) {
 	value, exists := e.state[c.State]
 	switch {
+	case c.Match == control.Absent && exists:
+		return nil, fmt.Errorf("%w: the address has a state %q already", control.ErrConflict, c.State)
+	case c.Match == control.Absent && c.Type != "":
 	case !exists && (c.Match != "" || c.Action == control.ActionDeleteState):
 		return nil, fmt.Errorf("%w: state %q", control.ErrNotFound, c.State)
 	case c.Match != "" && c.Match != "*" && c.Match != etag(value):

@@ -59,6 +59,9 @@ func (w *Worker) Entries(ctx context.Context, at protocol.Address, q control.Ent
 func (e *address) planEntry(c control.Change) (apply func(), err error) {
 	value, exists := e.entries[c.State][c.Key]
 	switch {
+	case c.Match == control.Absent && exists:
+		return nil, fmt.Errorf("%w: the entry exists already", control.ErrConflict)
+	case c.Match == control.Absent:
 	case !exists && (c.Match != "" || c.Action == control.ActionDeleteEntry):
 		return nil, fmt.Errorf("%w: the entry of map %q", control.ErrNotFound, c.State)
 	case c.Match != "" && c.Match != "*" && c.Match != etag(control.Value{Bytes: value}):
