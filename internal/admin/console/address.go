@@ -1,8 +1,8 @@
 package console
 
 import (
-	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
@@ -16,6 +16,13 @@ type addressPage struct {
 	Timers adminapi.TimerList
 	Calls  *callsPart // nil in an update
 	Run    *runPart   // nil unless the function is a workflow
+
+	FunctionPaused bool
+}
+
+// CancelWaits reports whether a run has yet to get a Cancel.
+func (p *addressPage) CancelWaits() bool {
+	return slices.ContainsFunc(p.Inputs.Inputs, func(m control.Input) bool { return m.Value.Type == workflow.CancelType })
 }
 
 // IsPage reports whether a state is a page of a workflow's steps, which the timeline shows better than its bytes do.
@@ -43,47 +50,16 @@ func address(r *request) error {
 			return err
 		}
 	}
+	if page.Status == control.StatusPaused {
+		all, err := r.functions()
+		if err != nil {
+			return err
+		}
+		page.FunctionPaused = slices.Contains(pausedFunctions(all), function)
+	}
 	page.State, page.Calls = state.State, recordedCalls(r, function, id)
 	page.Run = runOf(r, &state, page.Timers.Timers)
 	return r.show("address", shownID(id)+" · "+function, &page)
-}
-
-// statePage is the form for one value of a state.
-type statePage struct {
-	Function, ID string
-	New          bool
-	Value        control.StateValue
-}
-
-func editState(r *request) error {
-	page := statePage{Function: r.query("function"), ID: r.query("id")}
-	if err := r.mayOperate(); err != nil {
-		return err
-	}
-	name := r.query("name")
-	if name == "" {
-		page.New = true
-		return r.show("state", "New value", &page)
-	}
-	path, query := at(page.Function, page.ID, "state", name)
-	if err := r.get(path, query, &page.Value); err != nil {
-		return err
-	}
-	if page.Value.IsMap() {
-		http.Redirect(r.w, r.http, mapPath(page.Function, page.ID, name), http.StatusSeeOther)
-		return nil
-	}
-	return r.show("state", name, &page)
-}
-
-// messagePage is the form for a message.
-type messagePage struct{ Function, ID string }
-
-func editMessage(r *request) error {
-	if err := r.mayOperate(); err != nil {
-		return err
-	}
-	return r.show("message", "Send a message", &messagePage{r.query("function"), r.query("id")})
 }
 
 // addressPath leads to the page of an address.

@@ -73,6 +73,9 @@ func (r *request) do(c call, into any) error {
 	if c.match != "" {
 		out.Header.Set("If-Match", `"`+c.match+`"`)
 	}
+	if r.formKey != "" && c.method != http.MethodGet && !c.query.Has("dryRun") {
+		out.Header.Set(adminapi.FormHeader, r.formKey)
+	}
 	if token := tokenOf(r.http); token != "" {
 		out.Header.Set("Authorization", "Bearer "+token)
 	}

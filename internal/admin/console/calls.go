@@ -3,7 +3,6 @@ package console
 import (
 	"errors"
 	"net/http"
-	"net/url"
 	"slices"
 	"time"
 
@@ -78,10 +77,3 @@ func callRowsOf(calls []adminapi.RecordedCall, gaps []control.Gap) (rows []callR
 }
 
 func clock(t time.Time) string { return t.UTC().Format(callTime) }
-
-// ofRevert makes the call that brings back the state of a time.
-func ofRevert(form url.Values) call {
-	c := ofAddress(http.MethodPost, "revert")(form)
-	c.query.Set("to", form.Get("to"))
-	return c
-}

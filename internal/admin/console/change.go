@@ -1,7 +1,8 @@
 package console
 
 import (
-	"maps"
+	"crypto/sha256"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 )
 
 // button is a change that a page offers.
@@ -23,14 +25,11 @@ var buttons = map[string]button{
 	"retry":           {false, ofAddress(http.MethodPost, "retry")},
 	"pause":           {true, ofAddress(http.MethodPost, "pause")},
 	"resume":          {false, ofAddress(http.MethodPost, "resume")},
-	"skip":            {true, ofAddress(http.MethodPost, "skip")},
 	"cancel-timer":    {true, ofAddress(http.MethodDelete, "timers", "token")},
 	"delete-state":    {true, ofAddress(http.MethodDelete, "state", "name")},
 	"set-state":       {false, withValue(http.MethodPut, "state", "name")},
 	"delete-entry":    {true, ofEntry(ofAddress(http.MethodDelete, "state", "name"))},
 	"set-entry":       {false, ofEntry(withValue(http.MethodPut, "state", "name"))},
-	"revert":          {true, ofRevert},
-	"send":            {false, withValue(http.MethodPost, "send")},
 	"retry-function":  {false, ofFunction("retry")},
 	"pause-function":  {true, ofFunction("pause")},
 	"resume-function": {false, ofFunction("resume")},
@@ -39,6 +38,9 @@ var buttons = map[string]button{
 	"retry-request":   {false, ofRequest("retry")},
 	"end-request":     {true, ofRequest("end")},
 }
+
+// dialogues are the changes that may need more than one question or call.
+var dialogues = map[string]func(*request, url.Values) error{"send": sendMessage, "skip": skip, "revert": revert}
 
 // ofAddress makes the call for an address. The last part of the path may be a field of the form.
 func ofAddress(method, part string, field ...string) func(url.Values) call {
@@ -58,11 +60,17 @@ func withValue(method, part string, field ...string) func(url.Values) call {
 	return func(form url.Values) call {
 		c := simple(form)
 		text := strings.ReplaceAll(form.Get("value"), "\r\n", "\n") // browsers send line ends so
-		as := "text"
+		as, typename := "text", strings.TrimSpace(form.Get("type"))
+		if values.IsWrapped(typename) && typename != values.String { // People end a number with Enter.
+			text = strings.TrimSpace(text)
+		}
+		if method == http.MethodPut && form.Has("new") {
+			c.query.Set("new", "true")
+		}
 		if form.Get("as") == "bytes" {
 			as, text = "bytes", strings.Join(strings.Fields(text), "")
 		}
-		c.body = map[string]string{"type": strings.TrimSpace(form.Get("type")), as: text}
+		c.body = map[string]string{"type": typename, as: text}
 		return c
 	}
 }
@@ -105,46 +113,63 @@ func (c *changed) String() string {
 	return strings.Join(slices.Compact(all), "; ")
 }
 
-// form reads what people have filled in, and what the template function fields has added.
-func (r *request) form() (url.Values, error) {
-	if err := readForm(r.w, r.http, maxForm); err != nil {
-		return nil, err
-	}
-	form := r.http.PostForm
-	fixed, err := url.ParseQuery(form.Get("fields"))
-	if err != nil {
-		return nil, &failure{Status: http.StatusBadRequest, Title: "The form cannot be read", Detail: err.Error()}
-	}
-	form.Del("fields")
-	maps.Copy(form, fixed)
-	return form, nil
-}
-
 // change makes a change and leads back to the page that offered it.
-func change(r *request) error {
-	form, err := r.form()
-	if err != nil {
-		return err
+func change(r *request, form url.Values) error {
+	if dialogue := dialogues[form.Get("action")]; dialogue != nil {
+		return dialogue(r, form)
 	}
 	b, known := buttons[form.Get("action")]
-	if !known {
+	switch {
+	case !known:
 		return &failure{Status: http.StatusBadRequest, Title: "No such change", Detail: "The console cannot " + form.Get("action")}
+	case b.ask:
+		return r.changeIfSure(form, b.to(form))
 	}
-	back := ownPath(form.Get("back"))
-	c := b.to(form)
+	return r.makeChange(form, b.to(form))
+}
+
+// changeIfSure makes a change if the user has confirmed what it would do now. Otherwise it asks.
+func (r *request) changeIfSure(form url.Values, c call) error {
+	what, err := r.dryRun(c)
+	switch {
+	case err != nil:
+		return r.leadBack(form, err)
+	case form.Get("sure") == digest(what):
+		return r.makeChange(form, c)
+	case form.Has("sure"):
+		r.problem = "Nothing was changed: the result would no longer be the one that you have confirmed."
+	}
+	return r.ask(form, what)
+}
+
+// dryRun returns what a change would do.
+func (r *request) dryRun(c call) (what string, err error) {
+	c.query.Set("dryRun", "true")
+	defer c.query.Del("dryRun")
 	var done changed
-	if b.ask && form.Get("sure") == "" {
-		c.query.Set("dryRun", "true")
-		if err := r.do(c, &done); err != nil {
-			return err
-		}
-		form.Set("sure", "yes")
-		return r.show("question", "Are you sure?", &question{done.String(), form.Get("function"), form.Get("id"), form.Encode(), back})
+	err = r.do(c, &done)
+	return done.String(), err
+}
+
+func digest(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
+
+func (r *request) ask(form url.Values, what string) error {
+	form.Set("sure", digest(what))
+	return r.show("question", "Are you sure?", &question{what, form.Get("function"), form.Get("id"), form.Encode(), ownPath(form.Get("back"))})
+}
+
+func (r *request) makeChange(form url.Values, c call) error {
+	var done changed
+	return r.tell(form, &done, r.do(c, &done))
+}
+
+// tell says what has become of a change. A form with input comes back if it has failed.
+func (r *request) tell(form url.Values, done *changed, err error) error {
+	switch {
+	case err == nil:
+		return r.leadTo(ownPath(form.Get("back")), doneCookie, shownID(done.String()))
+	case formsOfValues[form.Get("action")] != nil:
+		return r.returnForm(form, err)
 	}
-	if err := r.do(c, &done); err != nil {
-		return err
-	}
-	setCookie(r.w, r.http, doneCookie, shownID(done.String())) // a cookie has at most 4,096 bytes
-	http.Redirect(r.w, r.http, back, http.StatusSeeOther)
-	return nil
+	return r.leadBack(form, err)
 }

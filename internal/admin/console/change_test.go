@@ -97,7 +97,7 @@ func TestManyAddressesAreChangedInTwoSteps(t *testing.T) {
 		if !strings.Contains(page, "what would happen") || len(app.Changes()) > 0 {
 			t.Fatalf("%d changes were made: %s", len(app.Changes()), page)
 		}
-		made := v.press(t, page, "retry", nil)
+		made := v.press(t, page, "confirm", nil)
 		synctest.Wait()
 		if page := v.get(t, made.Header().Get("Location")); !strings.Contains(page, ">done<") || len(app.Changes()) != 1 {
 			t.Errorf("%d changes were made: %s", len(app.Changes()), page)

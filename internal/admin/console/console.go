@@ -24,7 +24,11 @@
 //	runs.go       the list of the runs of workflows
 //	runchange.go  Retry, Cancel and Signal for a run
 //	requests.go   HTTP requests of functions, and their services
+//	form.go       what all forms pass, so that each counts once
+//	problem.go    errors in plain words
 //	change.go     what people change
+//	edit.go       the forms for states, entries and messages
+//	skip.go       the skip of a message; revert.go: the way back to an earlier state
 //	operations.go what they change in bulk, and what was changed
 //	text.go       how times, numbers and values are written
 //	visible.go    texts of users that would act on the page
@@ -40,6 +44,8 @@ import (
 	"log/slog"
 	"net/http"
 	"strings"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 )
 
 //go:embed templates static
@@ -52,6 +58,7 @@ type Server struct {
 	pages   map[string]*template.Template
 	mux     *http.ServeMux
 	origins *http.CrossOriginProtection
+	forms   adminapi.Once
 }
 
 // New makes the console on top of an admin API.
@@ -89,14 +96,14 @@ func New(api http.Handler, logger *slog.Logger) (*Server, error) {
 		"GET /message":      editMessage,
 		"GET /dead-letters": letters,
 		"GET /workflows":    runs,
-		"POST /run":         changeRun,
+		"POST /run":         countedOnce(changeRun),
 		"GET /requests":     requests,
 		"GET /service":      service,
 		"GET /workers":      workers,
-		"POST /change":      change,
+		"POST /change":      countedOnce(change),
 		"GET /changes":      changes,
 		"GET /operation":    operation,
-		"POST /operation":   begin,
+		"POST /operation":   countedOnce(begin),
 	} {
 		s.mux.HandleFunc(pattern, s.page(show))
 	}
@@ -162,6 +169,13 @@ func (r *request) refuse(err error) {
 	if f.Status == http.StatusUnauthorized && r.http.Method == http.MethodGet {
 		http.Redirect(r.w, r.http, loginPath(r.http), http.StatusSeeOther)
 		return
+	}
+	if f.Status == http.StatusUnauthorized {
+		r.holdForm()
+		return
+	}
+	if f.Title == http.StatusText(f.Status) { // of the API
+		f = &failure{Status: f.Status, Title: "This page cannot be shown", Detail: plain(f)}
 	}
 	if f.Status == http.StatusServiceUnavailable && r.http.Method == http.MethodGet {
 		r.w.Header().Set("Refresh", "1") // a worker that starts, or partitions that move

@@ -266,10 +266,48 @@ func (c spline) path() string {
 	return path.String()
 }
 
+func labelAt(middle image.Point) image.Rectangle {
+	half := image.Pt(labelWidth/2, labelHeight/2)
+	return image.Rectangle{Min: middle.Sub(half), Max: middle.Add(half)}
+}
+
+// moveLabelOff moves a label that would cover a box or another label to the nearest free place on its curve, or else beside it.
+func (c *spline) moveLabelOff(taken []image.Rectangle) {
+	isFree := func(p image.Point) bool { return !slices.ContainsFunc(taken, labelAt(p).Overlaps) }
+	if isFree(c.label) {
+		return
+	}
+	places := c.samples()
+	distance := func(p image.Point) int { d := p.Sub(c.label); return d.X*d.X + d.Y*d.Y }
+	slices.SortStableFunc(places, func(a, b image.Point) int { return distance(a) - distance(b) })
+	for aside := 0; aside <= labelWidth; aside += labelHeight / 2 {
+		for _, place := range places {
+			for _, shift := range []image.Point{{0, -aside}, {0, aside}, {-aside, 0}, {aside, 0}} {
+				if isFree(place.Add(shift)) {
+					c.label = place.Add(shift)
+					return
+				}
+			}
+		}
+	}
+}
+
+// samples returns points on the curve.
+func (c *spline) samples() (all []image.Point) {
+	const steps = 16
+	for piece := c.points; len(piece) > 3; piece = piece[3:] {
+		for i := 1; i < steps; i++ {
+			j := steps - i
+			p := piece[0].Mul(j * j * j).Add(piece[1].Mul(3 * j * j * i)).Add(piece[2].Mul(3 * j * i * i)).Add(piece[3].Mul(i * i * i))
+			all = append(all, p.Div(steps*steps*steps))
+		}
+	}
+	return all
+}
+
 // bounds includes the label even while there is no rate, so that the drawing does not move with the traffic.
 func (c spline) bounds() image.Rectangle {
-	half := image.Pt(labelWidth/2, labelHeight/2)
-	all := image.Rectangle{Min: c.label.Sub(half), Max: c.label.Add(half)}
+	all := labelAt(c.label)
 	for _, p := range c.points {
 		all = all.Union(image.Rectangle{Min: p, Max: p.Add(image.Pt(1, 1))})
 	}

@@ -9,21 +9,20 @@ type lettersPage struct {
 	adminapi.LetterList
 	Function, Prefix, Reason string
 	Functions                []control.Function
-	Next                     string
+	Here, Next               string
 	First                    bool
 }
 
-func letters(r *request) error {
-	page := lettersPage{Function: r.query("function"), Prefix: r.query("prefix"), Reason: r.query("reason"), First: r.query("cursor") == ""}
+func letters(r *request) (err error) {
+	page := lettersPage{Function: r.query("function"), Prefix: r.query("prefix"), Reason: r.query("reason"), First: r.query("cursor") == "",
+		Here: r.http.URL.RequestURI()}
+	if page.Functions, err = r.functions(); err != nil {
+		return err
+	}
 	query := r.pageQuery("function", "prefix", "reason")
-	if err := r.get("/dead-letters", query, &page.LetterList); err != nil {
-		return err
+	if err = checkFilter(page.Function); err == nil {
+		err = r.get("/dead-letters", query, &page.LetterList)
 	}
-	var functions adminapi.FunctionList
-	if err := r.get("/functions", nil, &functions); err != nil {
-		return err
-	}
-	page.Functions = functions.Functions
 	page.Next = nextPage("/dead-letters", query, page.Cursor)
-	return r.show("letters", "Dead letters", &page)
+	return r.showList("letters", "Dead letters", &page, err)
 }

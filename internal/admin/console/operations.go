@@ -3,6 +3,8 @@ package console
 import (
 	"net/http"
 	"net/url"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
@@ -27,8 +29,26 @@ func changes(r *request) error {
 	if err := r.get("/audit", query, &audit); err != nil {
 		return err
 	}
-	page.Changes, page.Next = audit.Changes, nextPage("/changes", query, audit.Cursor)
+	page.Changes, page.Next = joinWorkers(audit.Changes), nextPage("/changes", query, audit.Cursor)
 	return r.show("changes", "Changes", &page)
+}
+
+// sameChange is how far apart the workers may have made one change of a function.
+const sameChange = 10 * time.Second
+
+// joinWorkers makes one row of a change of a function, for which each worker writes its own.
+func joinWorkers(all []control.AuditEntry) (rows []control.AuditEntry) {
+	for _, e := range all {
+		if n := len(rows); n > 0 && e.Function != "" {
+			last := &rows[n-1]
+			if last.Sentence() == e.Sentence() && last.Time.Sub(e.Time).Abs() < sameChange && !slices.Contains(strings.Split(last.Worker, ", "), e.Worker) {
+				last.Worker += ", " + e.Worker
+				continue
+			}
+		}
+		rows = append(rows, e)
+	}
+	return rows
 }
 
 type operationPage struct {
@@ -64,41 +84,26 @@ func (p *operationPage) Title() string {
 // Tried is how many it is done with.
 func (p *operationPage) Tried() int { return p.Done + p.Settled + p.Failed }
 
-// begin begins an operation, first as one that changes nothing, and leads to its page.
-func begin(r *request) error {
-	if err := readForm(r.w, r.http, maxForm); err != nil {
-		return err
-	}
-	form := r.http.PostForm
-	if id := form.Get("cancel"); id != "" {
-		return r.follow(call{method: http.MethodPost, path: "/operations/" + url.PathEscape(id) + "/cancel"})
-	}
+// begin begins a dry run, confirms one or cancels an operation, and leads to the page of the operation.
+func begin(r *request, form url.Values) error {
 	filter := map[string]string{}
-	for _, name := range []string{"function", "prefix", "status", "reason", "from", "to"} {
+	for _, name := range []string{"function", "prefix", "status", "reason"} {
 		if value := form.Get(name); value != "" {
 			filter[name] = value
 		}
 	}
-	return r.follow(call{method: http.MethodPost, path: "/operations",
-		body: map[string]any{"action": form.Get("action"), "filter": filter, "dryRun": form.Get("sure") == ""}})
-}
-
-// follow makes a call whose answer is an operation, and shows that.
-func (r *request) follow(c call) error {
+	c := call{method: http.MethodPost, path: "/operations", body: map[string]any{"action": form.Get("action"), "filter": filter, "dryRun": true}}
+	for _, action := range []string{"cancel", "confirm"} {
+		if id := form.Get(action); id != "" {
+			c = call{method: http.MethodPost, path: "/operations/" + url.PathEscape(id) + "/" + action}
+		}
+	}
 	var op adminapi.Operation
 	if err := r.do(c, &op); err != nil {
-		return err
+		return r.leadBack(form, err)
 	}
 	http.Redirect(r.w, r.http, operationPath(op.ID), http.StatusSeeOther)
 	return nil
 }
 
 func operationPath(id string) string { return "/operation?" + url.Values{"id": {id}}.Encode() }
-
-// optionalTime is a time for a field of a form, empty if there is none.
-func optionalTime(t *time.Time) string {
-	if t == nil {
-		return ""
-	}
-	return t.Format(time.RFC3339Nano)
-}

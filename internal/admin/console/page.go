@@ -17,13 +17,10 @@ const (
 	maxForm = 4 << 20
 
 	// maxLogin is for a form that everybody may send.
-	maxLogin = 16 << 10
+	maxLogin = 256 << 10
 
 	// formTimeout is how long a form may take to arrive.
 	formTimeout = 10 * time.Second
-
-	// doneCookie says on the next page what was done.
-	doneCookie = "statefun-done"
 )
 
 // readForm reads what a form sends.
@@ -48,6 +45,9 @@ type request struct {
 	w      http.ResponseWriter
 	http   *http.Request
 	caller access.Caller
+
+	formKey string // of the form that is served, if it has one
+	problem string // with the input that the page shows again
 }
 
 // enter finds out who asks. Whoever may not see anything gets no further.
@@ -59,6 +59,9 @@ type frame struct {
 	Caller      access.Caller
 	LoggedIn    bool   // by a token, so that one can log out
 	Done        string // what the last change did
+	Again       bool   // its form had been sent before
+	Problem     string // why it was not made, or what is wrong with the input
+	Refused     bool   // the page shows the input, and no result
 	Page        any
 }
 
@@ -108,9 +111,16 @@ func (r *request) render(name string, status int, title string, page any) {
 	if a, is := page.(*addressPage); is && a.Run != nil {
 		f.Path = "/workflows"
 	}
-	f.Done = cookie(r.http, doneCookie)
-	if f.Done != "" && status == http.StatusOK {
-		setCookie(r.w, r.http, doneCookie, "")
+	f.Problem, f.Refused = r.problem, r.problem != ""
+	if r.http.Method == http.MethodGet && r.http.Header.Get(updateHeader) == "" && !f.Refused { // An update shows no notes, so it takes none.
+		take := func(name string) string {
+			note := cookie(r.http, name)
+			if note != "" && status != http.StatusServiceUnavailable { // That page loads itself again.
+				setCookie(r.w, r.http, name, "")
+			}
+			return note
+		}
+		f.Done, f.Again, f.Problem = take(doneCookie), take(againCookie) != "", take(problemCookie)
 	}
 	var text bytes.Buffer // a page that fails half-way must not look like a short one
 	if err := r.s.pages[name].ExecuteTemplate(&text, "layout.html", f); err != nil {

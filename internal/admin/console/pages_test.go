@@ -144,8 +144,8 @@ func testPagesThatCannotBeShownSayWhy(t *testing.T) {
 		says         string
 	}{
 		{"GET", "/adresses", nil, 404, "no page /adresses"},
-		{"GET", "/address?function=cart&id=ada", nil, 422, "A function is named NAMESPACE/NAME"},
-		{"GET", "/addresses?function=cart", nil, 422, "A function is named NAMESPACE/NAME"},
+		{"GET", "/address?function=cart&id=ada", nil, 422, "a function is named NAMESPACE/NAME"},
+		{"GET", "/addresses?function=cart", nil, 422, "a function is named NAMESPACE/NAME"},
 		{"GET", "/operation?id=worker-1", nil, 404, "there is no operation"},
 		{"GET", "/service?name=shop/post", nil, 404, "no HTTP egress shop/post"},
 		{"POST", "/change", nil, 400, "The console cannot"},

@@ -21,10 +21,7 @@ type requestsPage struct {
 // requests shows the services that functions send HTTP requests to, and those requests that are open.
 func requests(r *request) error {
 	page := &requestsPage{Egress: r.query("egress"), Address: r.query("address"), Share: r.query("share")}
-	if err := r.readRequests(page); err != nil {
-		return err
-	}
-	return r.show("requests", "HTTP requests", page)
+	return r.showList("requests", "HTTP requests", page, r.readRequests(page))
 }
 
 // service shows the service of one HTTP egress, with its open requests.

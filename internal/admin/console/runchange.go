@@ -54,14 +54,7 @@ type runChange struct {
 
 // changeRun sends a message only if the user has confirmed the very plan that holds now. So other
 // options, or another run at the address, lead to a new preview.
-func changeRun(r *request) error {
-	if err := r.mayOperate(); err != nil {
-		return err
-	}
-	form, err := r.form()
-	if err != nil {
-		return err
-	}
+func changeRun(r *request, form url.Values) error {
 	c := &runChange{Function: form.Get("function"), ID: form.Get("id"), Action: form.Get("action"), Form: form, r: r}
 	action, known := runActions[c.Action]
 	if !known {
@@ -70,23 +63,23 @@ func changeRun(r *request) error {
 	if err := checkFunction(c.Function); err != nil {
 		return err
 	}
-	err = action.plan(c)
+	err := action.plan(c)
 	if err == nil && c.journal != nil {
 		err = c.dryRun()
 	}
 	if err != nil {
-		c.Refusal = err.Error()
+		c.Refusal = plain(err) + "."
 	}
 	if c.Digest == "" || c.Digest != form.Get("sure") {
 		c.IsOutdated = c.Digest != "" && form.Has("sure")
 		return r.show("runchange", action.title, c)
 	}
 	if err := r.do(c.send, &control.Committed{}); err != nil {
-		return err
+		r.problem = whyNotChanged(err)
+		r.render("runchange", statusOf(err), action.title, c)
+		return nil
 	}
-	setCookie(r.w, r.http, doneCookie, action.done)
-	http.Redirect(r.w, r.http, addressPath(c.Function, c.ID), http.StatusSeeOther)
-	return nil
+	return r.leadTo(addressPath(c.Function, c.ID), doneCookie, action.done)
 }
 
 // dryRun lets the API check the message, and sets the digest.

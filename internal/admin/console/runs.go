@@ -44,29 +44,33 @@ func runs(r *request) error {
 		Function: r.query("function"), Prefix: r.query("prefix"), State: r.query("state"), Since: r.query("since"), Until: r.query("until"),
 		States: []string{workflow.Running, retrying, workflow.Failed, workflow.Cancelled, workflow.Done}, OnlyStored: r.query("stored") != "",
 	}
-	from, badFrom := parseTime(page.Since)
-	to, badTo := parseTime(page.Until)
-	if err := cmp.Or(badFrom, badTo); err != nil {
+	return r.showList("runs", "Workflows", &page, page.read(r))
+}
+
+func (p *runsPage) read(r *request) error {
+	from, badFrom := parseTime(p.Since)
+	to, badTo := parseTime(p.Until)
+	if err := cmp.Or(checkFilter(p.Function), badFrom, badTo); err != nil {
 		return err
 	}
-	in := adminapi.RunsInput{Function: page.Function, Prefix: page.Prefix, State: page.State, From: from, To: to, Cursor: r.query("cursor")}
-	skipsHistory := page.OnlyStored || page.State == workflow.Running || page.State == retrying
+	in := adminapi.RunsInput{Function: p.Function, Prefix: p.Prefix, State: p.State, From: from, To: to, Cursor: r.query("cursor")}
+	skipsHistory := p.OnlyStored || p.State == workflow.Running || p.State == retrying
 	// The states are read BEFORE the history, so that a run which ends meanwhile is in one of them.
-	if skipsHistory || page.State == "" && in.Cursor == "" {
-		if err := page.readStored(r, in); err != nil {
+	if skipsHistory || p.State == "" && in.Cursor == "" {
+		if err := p.readStored(r, in); err != nil {
 			return err
 		}
 	}
 	if !skipsHistory {
-		if err := page.readEnded(r, in); err != nil {
+		if err := p.readEnded(r, in); err != nil {
 			return err
 		}
 	}
-	page.StoredPage = runsPath(r, url.Values{"stored": {"yes"}})
+	p.StoredPage = runsPath(r, url.Values{"stored": {"yes"}})
 	if in.Cursor != "" || r.query("skip") != "" {
-		page.FirstPage = runsPath(r, url.Values{})
+		p.FirstPage = runsPath(r, url.Values{})
 	}
-	return r.show("runs", "Workflows", &page)
+	return nil
 }
 
 // runsPath leads to the list with a query, and with the other filters of this request.
@@ -96,7 +100,7 @@ func parseTime(text string) (time.Time, error) {
 		}
 	}
 	return time.Time{}, &failure{Status: http.StatusUnprocessableEntity, Title: "No such time",
-		Detail: "Give an age like 30m or 48h, or a time in UTC like 2026-01-31 12:00. This is neither: " + shownID(text)}
+		Detail: "give an age like 30m or 48h, or a time in UTC like 2026-01-31 12:00. This is neither: " + shownID(text)}
 }
 
 func (p *runsPage) readEnded(r *request, in adminapi.RunsInput) error {

@@ -19,14 +19,14 @@ import (
 // functions are what templates may call beside Go's own.
 var functions = template.FuncMap{
 	// times and numbers
-	"ago": ago, "until": until, "iso": iso, "clock": clock, "optionalTime": optionalTime,
+	"ago": ago, "until": until, "iso": iso, "clock": clock,
 	"duration": func(seconds float64) string { return duration(time.Duration(seconds * float64(time.Second))) },
 	"number":   number, "one": one, "runCount": runCount, "bytes": size, "ranges": adminapi.Ranges,
 	// texts and values
-	"id": shownID, "cut": cut, "brief": brief, "short": short, "origin": origin, "stateOfRow": stateOfRow, "isNumber": isNumber,
-	"value": shownValue, "novalue": func() control.Value { return control.Value{} }, "base64": base64.StdEncoding.EncodeToString, "lossy": lossy,
+	"id": shownID, "cut": cut, "brief": brief, "short": short, "origin": origin, "stateOfRow": stateOfRow, "mayHaveReason": mayHaveReason, "isNumber": isNumber,
+	"value": shownValue,
 	// parts of pages, and ways to others
-	"part": part, "fields": fields, "nav": nav, "troubleLink": troubleLink, "mapPath": mapPath,
+	"part": part, "once": once, "fields": fields, "nav": nav, "troubleLink": troubleLink, "mapPath": mapPath,
 	"countEnded":  func(held int) bool { return held >= control.MostHeldCounted },
 	"addressPath": addressPath, "functionPath": functionPath, "operationPath": operationPath, "senderPath": senderPath, "servicePath": servicePath,
 }
@@ -86,9 +86,23 @@ func until(t time.Time) string {
 		return "in " + number(t.Year()-now.Year()) + " years"
 	}
 	if left := time.Until(t); left > 0 {
-		return "in " + duration(left+time.Second-1)
+		left += time.Second - 1
+		return "in " + duration(left.Round(unitOf(left))) // Three days less a minute are not two days.
 	}
 	return "now"
+}
+
+// unitOf is the unit in which duration writes a time.
+func unitOf(d time.Duration) time.Duration {
+	switch {
+	case d < 2*time.Minute:
+		return 1
+	case d < 2*time.Hour:
+		return time.Minute
+	case d < 48*time.Hour:
+		return time.Hour
+	}
+	return 24 * time.Hour
 }
 
 func duration(d time.Duration) string {

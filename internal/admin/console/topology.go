@@ -39,6 +39,9 @@ type arrow struct {
 // mostNodes bounds the drawing. With more nobody finds anything in it.
 const mostNodes = 60
 
+// mostSorted bounds the arrows whose labels are kept apart, because that takes time with the square of their number.
+const mostSorted = 100
+
 func (r *request) topology(functions []control.Function) (*topology, error) {
 	var list adminapi.FlowList
 	if err := r.get("/flows", nil, &list); err != nil {
@@ -90,8 +93,16 @@ func newTopology(flows []history.Flow, functions []control.Function, services []
 			n.Path = functionPath(n.Name)
 		}
 	}
+	var taken []image.Rectangle
+	for _, n := range t.Nodes {
+		taken = append(taken, l.box(n))
+	}
 	for i, f := range flows {
 		c := l.spline(edges[i])
+		if len(flows) <= mostSorted {
+			c.moveLabelOff(taken)
+			taken = append(taken, labelAt(c.label))
+		}
 		t.Arrows, t.Bounds = append(t.Arrows, newArrow(f, c)), t.Bounds.Union(c.bounds())
 	}
 	return t

@@ -120,6 +120,11 @@ func stateOfRow(row workflow.Row) string {
 	return row.State
 }
 
+// mayHaveReason reports whether a row whose texts are hidden would have a reason among them.
+func mayHaveReason(row workflow.Row) bool {
+	return row.Retrying || !slices.Contains([]string{workflow.Running, workflow.Done, workflow.NotStarted}, row.State)
+}
+
 // listedState takes the state of the page's run from the list, which needs no right to read values.
 func listedState(r *request) string {
 	var stored adminapi.StoredRunList

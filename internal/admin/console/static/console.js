@@ -3,6 +3,8 @@
 'use strict'
 
 const pause = 2000 // between two updates, in ms
+const patience = 4000 // until an update without an answer marks the page as stale
+const limit = 30000 // until it is given up
 
 function localize(root) {
   const format = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'medium' })
@@ -11,21 +13,56 @@ function localize(root) {
 
 let seen = new Date()
 
-async function update() {
-  const live = document.querySelector('[data-live]')
+// Says why the page is out of date, or without a reason that it no longer is.
+function markStale(why) {
   const lost = document.querySelector('#lost')
+  lost.querySelector('span').textContent = why
+  lost.querySelector('time').textContent = seen.toLocaleTimeString()
+  lost.hidden = !why
+  document.querySelector('[data-live]').classList.toggle('stale', !!why)
+}
+
+// What a link or a button would do.
+function meaning(element) {
+  const sent = [...element.form?.elements ?? []].filter(field => field.name !== 'once').map(field => field.value)
+  return JSON.stringify([element.getAttribute('href'), sent])
+}
+
+function show(fresh) {
+  const live = document.querySelector('[data-live]')
+  const focused = document.activeElement
+  if (live.contains(focused) && focused.matches('input, textarea, select')) return
+  const meant = meaning(focused)
+  Idiomorph.morph(live, fresh, {
+    callbacks: {
+      beforeAttributeUpdated: name => name !== 'open', // what people have opened stays open
+      beforeNodeMorphed: (old, next) => old.name !== 'once' || next.name !== 'once', // an update between two clicks must not make two forms of one
+    },
+  })
+  if (meaning(focused) !== meant) focused.blur() // Enter must not do what the user has not chosen
+}
+
+async function update() {
+  const silent = 'The worker does not answer.'
+  const late = setTimeout(markStale, patience, silent)
   try {
-    const answer = await fetch(location.href, { headers: { Accept: 'text/html', 'Statefun-Update': '1' } })
+    const answer = await fetch(location.href, { headers: { Accept: 'text/html', 'Statefun-Update': '1' }, signal: AbortSignal.timeout(limit) })
     if (answer.redirected) return location.assign(answer.url) // to log in again
-    const fresh = new DOMParser().parseFromString(await answer.text(), 'text/html').querySelector('[data-live]')
-    if (!answer.ok || !fresh) throw new Error(answer.statusText)
-    localize(fresh)
-    if (!live.contains(document.activeElement) || !document.activeElement.matches('input, textarea, select')) Idiomorph.morph(live, fresh, { callbacks: { beforeAttributeUpdated: name => name !== 'open' } }) // what people have opened stays open
-    seen = new Date()
-    lost.hidden = true
+    const page = new DOMParser().parseFromString(await answer.text(), 'text/html')
+    const fresh = page.querySelector('[data-live]')
+    if (answer.ok && fresh) {
+      localize(fresh)
+      show(fresh)
+      seen = new Date()
+      markStale('')
+    } else {
+      const why = page.querySelector('.sentence')?.textContent.replace(/\.$/, '')
+      markStale(why ? `This page cannot be updated: ${why}.` : silent)
+    }
   } catch {
-    lost.querySelector('time').textContent = seen.toLocaleTimeString()
-    lost.hidden = false
+    markStale(silent)
+  } finally {
+    clearTimeout(late)
   }
   setTimeout(next, pause)
 }
