@@ -144,6 +144,7 @@ var pages = []struct {
 	{name: "question", path: "/address?" + ada, click: "Pause"},
 	{name: "state", path: "/state?name=total&" + ada},
 	{name: "message", path: "/message?" + ada},
+	{name: "receiver", path: "/message"},
 	{name: "dead-letters", path: "/dead-letters"},
 	{name: "requests", path: "/requests"},
 	{name: "service", path: "/service?name=shop%2Fbank"},

@@ -28,6 +28,11 @@ const faultsOfTheDrawing = `(() => {
 			}
 		}
 	}
+	const rates = [...frame.querySelectorAll('.arrow text')];
+	rates.forEach((one, i) => rates.slice(0, i).forEach(other => {
+		const a = one.getBoundingClientRect(), b = other.getBoundingClientRect();
+		if (a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom) faults.add('the rate of ' + name(one) + ' covers that of ' + name(other));
+	}));
 	return [...faults].join('\n');
 })()`
 
@@ -59,6 +64,9 @@ func TestTheTrafficFitsALaptopAndNoArrowIsBehindABox(t *testing.T) {
 		"orders shop/window shop/window revenue", "shop/window shop/order", "shop/order shop/audit",
 	}
 	for name, ways := range map[string][]string{
+		"web-clients": {
+			"orders shop/order shop/stock shop/order receipts", "parcels shop/order", "deliveries shop/stock", "web shop/order web", "web shop/stock web", "shop/order shop/shipping",
+		},
 		"four-layers":  saga,
 		"five-layers":  append([]string{"shop/shipping shop/label shop/order"}, saga...),
 		"seven-layers": append([]string{"shop/shipping shop/label shop/courier shop/mail shop/order"}, saga...),

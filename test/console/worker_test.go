@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/chromedp/cdproto/network"
@@ -115,11 +116,16 @@ func TestOnCall(t *testing.T) {
 
 	wall.expect("Failed to load resource")
 	b.expect("Failed to load resource")
-	w.process.Kill()
+	if err := w.process.Signal(syscall.SIGSTOP); err != nil { // Its connections stay open.
+		t.Fatal(err)
+	}
 	wall.shows("The worker does not answer")
-	wall.shows("All is well")
+	wall.lacks("All is well")
+	wall.shoot("stale")
+	w.process.Kill()
 	w.start()
 	wall.lacks("The worker does not answer")
+	wall.shows("All is well")
 	wall.until("window.first")
 	b.lacks("The worker does not answer")
 	b.shows("This address has no state") // the broker kept it in memory
