@@ -29,7 +29,7 @@ func hasApproval(app *controltest.Application, id string) {
 		fmt.Sprintf(`{"name":"timeout","due":%d,"left":true}`, after(20)),
 		fmt.Sprintf(`{"name":"sleep","turn":1,"done":2,"due":%d,"at":%[1]d}`, after(30)),
 		`{"name":"publish approvals","turn":2}`, `{"name":"request shop/bank /holds","turn":2}`,
-		fmt.Sprintf(`{"name":"timeout #2","turn":2,"due":%d}`, after(630)), `{"name":"receive Approve","turn":2}`)
+		fmt.Sprintf(`{"name":"timeout #2","turn":2,"due":%d}`, after(620)), `{"name":"receive Approve","turn":2}`)
 }
 
 func TestTheStepsOfARunAreBarsOverTime(t *testing.T) {

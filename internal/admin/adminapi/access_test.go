@@ -47,6 +47,8 @@ func TestEveryRouteWithEveryRole(t *testing.T) {
 		address := pathOf(greeterAt("ada"))
 		retry := `{"action": "retry", "filter": {"function": "example/greeter"}}`
 		operation := strings.TrimPrefix(ask(t, "POST", owning+"/operations", retry, "Authorization", "Bearer admin").header.Get("Location"), adminapi.Prefix)
+		admin := []string{"Authorization", "Bearer admin"}
+		dry := await(t, owning, begin(t, owning, `{"action": "retry", "filter": {}, "dryRun": true}`, admin...), admin...)
 		app.Called(greeting(time.Now().Add(-time.Minute), "", "Ada"), failedGreeting(time.Now().Add(-time.Second), "Ada"))
 		now := time.Now().UTC().Format(time.RFC3339)
 		routes := []route{
@@ -67,7 +69,7 @@ func TestEveryRouteWithEveryRole(t *testing.T) {
 			{"GET", "/runs/ended", "", 0}, {"GET", "/runs/stored", "", 0}, {"GET", "/runs/ended?reason=a", "", 1}, {"GET", "/runs/stored?reason=a", "", 1},
 			{"GET", "/dead-letters", "", 0}, {"POST", "/dead-letters/0/1/replay", "", 2}, {"POST", "/dead-letters/0/1/drop", "", 2},
 			{"POST", "/operations", retry, 2}, {"GET", "/operations", "", 0}, {"GET", operation, "", 0},
-			{"GET", operation + "/failures", "", 0}, {"POST", operation + "/cancel", "", 2},
+			{"GET", operation + "/failures", "", 0}, {"POST", operation + "/cancel", "", 2}, {"POST", "/operations/" + dry.ID + "/confirm", "", 2},
 			{"POST", "/functions/example/greeter/pause", "", 2}, {"POST", "/functions/example/greeter/resume", "", 2},
 			{"POST", "/functions/example/greeter/retry", "", 2},
 			{"GET", "/http-egresses", "", 0}, {"GET", "/requests", "", 0}, {"GET", "/requests/17", "", 0},

@@ -33,11 +33,17 @@ func skip(r *request, form url.Values) error {
 		return r.ask(form, what)
 	}
 	before, err := r.addressOf(form)
+	if err != nil {
+		return r.leadBack(form, err)
+	}
 	var done changed
-	if err == nil {
+	isDivided := form.Get("sure") == digest(skipIfItFails) && what != skipIfItFails // since the user was asked
+	if isDivided {
+		before.Failure = nil
+	} else {
 		err = r.do(c, &done)
 	}
-	if r.failsAmongOthers(form, err) {
+	if isDivided || r.failsAmongOthers(form, err) {
 		if why := r.awaitOwnFailure(form, before.Failure); why != "" {
 			return r.leadTo(ownPath(form.Get("back")), problemCookie, "Nothing was skipped. The messages are called one by one now, and "+why+".")
 		}
