@@ -49,8 +49,8 @@ func TestTheStepsOfARunAreBarsOverTime(t *testing.T) {
 	if got, want := ask(b, chromedp.Evaluate[string](bars)), "done 0-1, left 0-0, done 1-2, done 2-2, open 2-4, waiting 2-4, waiting 2-4"; got != want {
 		t.Errorf("in quarters of the axis the bars are %s, want %s", got, want)
 	}
-	app.SetState(cart("order"), "journal", workflow.JournalType, []byte(`{"format":5,"steps":[{"name":"sleep"}]}`))
-	b.shows("the journal has format 5")
+	app.SetState(cart("order"), "journal", workflow.JournalType, []byte(`{"format":99,"steps":[{"name":"sleep"}]}`))
+	b.shows("the journal has format 99")
 	b.until(`!document.querySelector('.timeline')`)
 
 	app.SetState(cart("over"), "ended", workflow.EndedType, []byte(`{"state":"failed","at":1000,"result":{"type":"statefun.workflow/Failure","value":{"reason":"refused"}}}`))

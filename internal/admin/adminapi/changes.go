@@ -165,7 +165,7 @@ func (s *Server) send(ctx context.Context, in *SendInput) (*body[control.Committ
 	}
 	form := senderOf(ctx).request.Header.Get(FormHeader)
 	if form != "" {
-		sent, err := s.sentBefore(ctx, form)
+		sent, err := sentBefore(ctx, s.worker, form)
 		if err != nil {
 			return nil, problem("send to "+quoted(addressOf(ctx)), err)
 		}

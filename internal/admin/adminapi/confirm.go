@@ -44,16 +44,12 @@ func (p *preview) permits(t target) bool {
 	return found
 }
 
-// confirmOperation begins the operation that a dry run has shown. The worker of the dry run answers, so a second request finds the first one's
+// confirm begins the operation that a dry run has shown. The worker of the dry run answers, so a second request finds the first one's
 // operation through whichever worker it comes.
-func (s *Server) confirmOperation(ctx context.Context, in *OperationInput) (*operationBegun, error) {
-	op := s.operations.Find(in.Operation)
-	if op == nil {
-		return nil, forgotten(in.Operation)
-	}
+func confirm(ctx context.Context, op *operations.Operation) (*operationBegun, error) {
 	dry := op.Work.(*bulk)
 	if !dry.in.DryRun || op.Progress().Ended.IsZero() {
-		return nil, huma.Error409Conflict("operation " + in.Operation + " is no dry run that has ended, so there is nothing to confirm")
+		return nil, huma.Error409Conflict("operation " + op.ID + " is no dry run that has ended, so there is nothing to confirm")
 	}
 	p := &dry.preview
 	p.mu.Lock()
@@ -61,13 +57,13 @@ func (s *Server) confirmOperation(ctx context.Context, in *OperationInput) (*ope
 	if p.confirmed == nil {
 		wanted := dry.in
 		wanted.DryRun = false
-		b, err := s.newBulk(ctx, &wanted)
+		b, err := dry.s.newBulk(ctx, &wanted)
 		if err != nil {
 			return nil, err
 		}
 		slices.Sort(p.targets)
 		b.confirms = p
-		if p.confirmed, err = s.begin(operations.WorkerOf(op.ID), b); err != nil {
+		if p.confirmed, err = b.begin(operations.WorkerOf(op.ID)); err != nil {
 			return nil, err
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
 )
 
 // Detail has the facts that only the text of an error of this API tells. The commands of 0.9.0 read
@@ -44,3 +45,27 @@ func ParseDetail(text string) Detail {
 
 // WhyNoCalls returns the cause in the detail of an error about a list of recorded calls.
 func WhyNoCalls(text string) string { return strings.TrimPrefix(text, listingCalls+": ") }
+
+var (
+	// addressSubject is how an error about an address begins.
+	addressSubject = regexp.MustCompile(`^[a-z-]+ (to )?address "([^"\\]|\\.)*": `)
+	// requestPart is how one begins that is about a part of the request.
+	requestPart = regexp.MustCompile(`^(?:query|path|body)\.(\w+): `)
+	// adviceForPrograms removes what nobody can do in a form.
+	adviceForPrograms = strings.NewReplacer("; read it again and send its ETag as If-Match", "", ", or abandon the call with ?abandon=true", "")
+)
+
+// ForPeople returns the detail of an error as a form shows it: without the address, the words of HTTP and a full stop.
+func ForPeople(detail string) string {
+	text := addressSubject.ReplaceAllString(detail, "")
+	for _, kind := range []error{control.ErrConflict, control.ErrInvalid, control.ErrNotFound} {
+		if _, why, is := strings.Cut(text, kind.Error()+": "); is {
+			text = why
+			break
+		}
+	}
+	if strings.HasPrefix(text, "body.bytes: ") {
+		return "the value is not in base64"
+	}
+	return strings.TrimSuffix(adviceForPrograms.Replace(requestPart.ReplaceAllString(text, `the field "$1" is wrong: `)), ".")
+}

@@ -101,12 +101,12 @@ func (o *Once) fill(id [sha256.Size]byte, a *keptAnswer, isFinal func(int) bool,
 	returned = true
 }
 
-// serveOnce answers a request. The change of a form is made once, although the form may come through several workers: they all forward it
+// serveAPI lets api answer a request. The change of a form is made once, although the form may come through several workers: they all forward it
 // to the owner.
-func (s *Server) serveOnce(w http.ResponseWriter, r *http.Request) {
+func (o *Once) serveAPI(api http.Handler, w http.ResponseWriter, r *http.Request) {
 	form := r.Header.Get(FormHeader)
 	if form == "" || !isChange(r.Method) {
-		s.paths.ServeHTTP(w, r)
+		api.ServeHTTP(w, r)
 		return
 	}
 	from := senderOf(r.Context())
@@ -114,12 +114,12 @@ func (s *Server) serveOnce(w http.ResponseWriter, r *http.Request) {
 	mayBeMade := func(status int) bool {
 		return status < http.StatusMultipleChoices || status == http.StatusGatewayTimeout
 	}
-	s.forms.Serve(w, key, mayBeMade, func(w http.ResponseWriter) { s.paths.ServeHTTP(w, r) })
+	o.Serve(w, key, mayBeMade, func(w http.ResponseWriter) { api.ServeHTTP(w, r) })
 }
 
 // sentBefore finds the message of a form in the audit, which is written in the transaction of the message. The answers in memory end with
 // their worker, and a browser sends a form again just when the worker has died before its answer. It returns nil if there is none.
-func (s *Server) sentBefore(ctx context.Context, form string) (*control.AuditEntry, error) {
+func sentBefore(ctx context.Context, audit control.Audit, form string) (*control.AuditEntry, error) {
 	seconds, _, _ := strings.Cut(form, "-")
 	shown, err := strconv.ParseInt(seconds, 10, 64)
 	if err != nil {
@@ -130,17 +130,18 @@ func (s *Server) sentBefore(ctx context.Context, form string) (*control.AuditEnt
 	q := control.AuditQuery{From: time.Unix(shown, 0).Add(-clockMargin), Function: addressOf(ctx).Type, Limit: addressPage}
 	for {
 		q.Until = time.Now().Add(searchTime)
-		page, err := s.worker.Audit(ctx, q)
+		page, err := audit.Audit(ctx, q)
 		if err != nil {
-			return nil, fmt.Errorf("%w, because the audit does not tell whether this form was sent before: %s", control.ErrNotWritten, err.Error())
+			return nil, fmt.Errorf("%w, because the audit does not tell whether this form was sent before: %w", control.ErrNotWritten, err)
 		}
 		for i := range page.Changes {
 			if page.Changes[i].Form == form {
 				return &page.Changes[i], nil
 			}
 		}
-		if q.After = page.Next; q.After == nil {
+		if page.Next == nil {
 			return nil, nil
 		}
+		q.After = page.Next
 	}
 }

@@ -132,7 +132,13 @@ func (s *Server) addOperations() {
 	op = of("confirmOperation", "/confirm", "Make the changes that a dry run has found, and no others", access.Operate)
 	op.Method, op.DefaultStatus = http.MethodPost, http.StatusAccepted
 	op.Description += " The answer is a new operation. A dry run that is confirmed again answers with the same one."
-	huma.Register(s.api, op, s.confirmOperation)
+	huma.Register(s.api, op, func(ctx context.Context, in *OperationInput) (*operationBegun, error) {
+		dry := s.operations.Find(in.Operation)
+		if dry == nil {
+			return nil, forgotten(in.Operation)
+		}
+		return confirm(ctx, dry)
+	})
 }
 
 // beginOperation needs this worker's name in the group: the id of an operation begins with it, so that all workers know whom to ask.
@@ -151,15 +157,15 @@ func (s *Server) beginOperation(ctx context.Context, in *struct{ Body NewOperati
 	if err != nil {
 		return nil, problem("begin an operation", err)
 	}
-	op, err := s.begin(all[self].Name, b)
+	op, err := b.begin(all[self].Name)
 	if err != nil {
 		return nil, err
 	}
 	return begun(op), nil
 }
 
-func (s *Server) begin(worker string, b *bulk) (*operations.Operation, error) {
-	op, err := s.operations.Begin(worker, b)
+func (b *bulk) begin(worker string) (*operations.Operation, error) {
+	op, err := b.s.operations.Begin(worker, b)
 	if err != nil {
 		return nil, huma.ErrorWithHeaders(huma.Error429TooManyRequests(fmt.Sprintf("worker %s: %v; wait until one has ended, or cancel one", worker, err)),
 			http.Header{"Retry-After": {"1"}})

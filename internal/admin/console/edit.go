@@ -43,7 +43,8 @@ func sentValueForm(form url.Values) *valueForm {
 
 func (f *valueForm) fill(v control.Value, etag string) {
 	f.Type, f.Text, f.Match = v.Type, v.Text, etag
-	if f.AsBytes = len(v.Bytes) > 0 && (v.Text == "" || lossy(v.Text)); f.AsBytes {
+	f.AsBytes = len(v.Bytes) > 0 && (v.Text == "" || lossy(v.Text))
+	if f.AsBytes {
 		f.Text = base64.StdEncoding.EncodeToString(v.Bytes)
 	}
 }
@@ -84,7 +85,8 @@ func editState(r *request) error {
 	if err != nil {
 		return err
 	}
-	if f.New = f.Name == ""; !f.New {
+	f.New = f.Name == ""
+	if !f.New {
 		v, err := f.stored(r, false)
 		if err != nil {
 			return err
@@ -112,7 +114,8 @@ func editEntry(r *request) error {
 	if err != nil {
 		return err
 	}
-	if f.New = !r.http.URL.Query().Has("key"); !f.New {
+	f.New = !r.http.URL.Query().Has("key")
+	if !f.New {
 		v, err := f.stored(r, true)
 		if err != nil {
 			return err

@@ -67,7 +67,8 @@ func countedOnce(serve func(*request, url.Values) error) func(*request) error {
 		if err != nil {
 			return err
 		}
-		if r.formKey = formKey(form); r.formKey == "" {
+		r.formKey = formKey(form)
+		if r.formKey == "" {
 			return serve(r, form)
 		}
 		// At the second click a browser drops its first request, whose answer it now waits for.

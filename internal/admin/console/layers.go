@@ -282,11 +282,10 @@ func (c *spline) moveLabelOff(taken []image.Rectangle) {
 	slices.SortStableFunc(places, func(a, b image.Point) int { return distance(a) - distance(b) })
 	for aside := 0; aside <= labelWidth; aside += labelHeight / 2 {
 		for _, place := range places {
-			for _, shift := range []image.Point{{0, -aside}, {0, aside}, {-aside, 0}, {aside, 0}} {
-				if isFree(place.Add(shift)) {
-					c.label = place.Add(shift)
-					return
-				}
+			near := []image.Point{{place.X, place.Y - aside}, {place.X, place.Y + aside}, {place.X - aside, place.Y}, {place.X + aside, place.Y}}
+			if i := slices.IndexFunc(near, isFree); i >= 0 {
+				c.label = near[i]
+				return
 			}
 		}
 	}

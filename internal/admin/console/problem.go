@@ -3,10 +3,8 @@ package console
 import (
 	"errors"
 	"net/http"
-	"regexp"
-	"strings"
 
-	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/admin/adminapi"
 )
 
 // statusOf returns 0 for no error.
@@ -24,29 +22,8 @@ func isAboutRights(err error) bool {
 	return statusOf(err) == http.StatusUnauthorized || statusOf(err) == http.StatusForbidden
 }
 
-var (
-	// apiSubject is how the API begins an error about an address, which the page names already.
-	apiSubject = regexp.MustCompile(`^[a-z-]+ (to )?address "([^"\\]|\\.)*": `)
-	// apiField is how it names a part of a request.
-	apiField = regexp.MustCompile(`^(?:query|path|body)\.(\w+): `)
-	// apiAdvice is for programs.
-	apiAdvice = strings.NewReplacer("; read it again and send its ETag as If-Match", "", ", or abandon the call with ?abandon=true", "")
-)
-
 // plain is an error without the words of the API, and without a full stop.
-func plain(err error) string {
-	text := apiSubject.ReplaceAllString(err.Error(), "")
-	for _, kind := range []error{control.ErrConflict, control.ErrInvalid, control.ErrNotFound} {
-		if _, why, is := strings.Cut(text, kind.Error()+": "); is {
-			text = why
-			break
-		}
-	}
-	if strings.HasPrefix(text, "body.bytes: ") {
-		return "the value is not in base64"
-	}
-	return strings.TrimSuffix(apiAdvice.Replace(apiField.ReplaceAllString(text, `the field "$1" is wrong: `)), ".")
-}
+func plain(err error) string { return adminapi.ForPeople(err.Error()) }
 
 // whyNotChanged claims that nothing was changed only where that is certain: a change of a function can fail partway.
 func whyNotChanged(err error) string {

@@ -30,8 +30,8 @@ func (c *Control) stillNeeded(ctx context.Context, a protocol.Address, expired [
 }
 
 // absentOrExpired returns the Match for a new state. A value that has expired is shown nowhere, so it must not stand in the way.
-func (c *Control) absentOrExpired(ctx context.Context, a protocol.Address, name string) (match string, err error) {
-	found, err := c.worker.View(ctx, a)
+func absentOrExpired(ctx context.Context, w Worker, a protocol.Address, name string) (match string, err error) {
+	found, err := w.View(ctx, a)
 	if err != nil {
 		return "", err
 	}
