@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/statefun-kafka/statefun-kafka/module"
@@ -29,10 +30,22 @@ func (d *draft) warnOfRepeats(at module.Position, what string, given settings) {
 	}
 }
 
-// warnOfProperty warns of a setting of Options.Properties that nothing uses. Package kafka checks the others.
+// warnOfProperty warns of a setting of Options.Properties that nothing uses, and refuses one for which
+// records would be skipped. Package kafka checks the others.
 func (d *draft) warnOfProperty(a *App, p module.Property, isTaken bool) {
 	var why string
+	begins := func(kind module.StartupKind) bool {
+		return slices.ContainsFunc(d.sources, func(s *source) bool { return !s.own && s.startup.Kind == kind })
+	}
 	switch {
+	case p.Key == "auto.offset.reset" && p.Value == "earliest" && begins(module.StartLatest):
+		d.add(p.Position, "an ingress would skip the existing records, because auto.offset.reset in Options.Properties has no effect",
+			"call FromEarliest on the ingress, or remove the property")
+		return
+	case p.Key == "group.id" && p.Value != a.id && begins(module.StartGroupOffsets):
+		d.add(p.Position, "FromGroupOffsets would not read the offsets of the group.id in Options.Properties, but those of the id of embedded.New",
+			"use FromTime or FromEarliest, or remove the property")
+		return
 	case p.Key == "auto.offset.reset":
 		why = "an ingress begins where FromEarliest, FromGroupOffsets or FromTime say"
 	case p.Key == "group.id" && p.Value != a.id:

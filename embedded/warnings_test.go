@@ -42,7 +42,7 @@ func TestLikelyMistakesOfDeclarationsGetOneWarning(t *testing.T) {
 		{ingresses(Topics("a/x", raw, ByKey[[]byte](), "x").InBatches("a/store", 5, 0).InBatches("a/index", 9, time.Second)), ""},
 		{func(a *App) { a.Remote("b/f", "http://b/", MaxAttempts(3), MaxAttempts(100)) }, `function "b/f": MaxAttempts is given 2 times`},
 		{func(a *App) { a.Remote("b/f", "http://b/", Generation2("x"), Generation2("y")) }, ""},
-		{properties("auto.offset.reset", "earliest"), "auto.offset.reset in Options.Properties has no effect"},
+		{properties("auto.offset.reset", "latest"), "auto.offset.reset in Options.Properties has no effect"},
 		{properties("group.id", "other"), "group.id in Options.Properties has no effect"},
 		{properties("bootstrap.servers", "other:9092"), "bootstrap.servers in Options.Properties has no effect"},
 		{properties("compression.type", "zstd"), "declares no ingress or egress that it applies to"},
@@ -66,6 +66,27 @@ func TestLikelyMistakesOfDeclarationsGetOneWarning(t *testing.T) {
 		got := fmt.Sprint(m.Warnings)
 		if len(m.Warnings) != min(len(c.want), 1) || !strings.Contains(got, c.want) {
 			t.Errorf("got %s, want %q", got, c.want)
+		}
+	}
+}
+
+func TestAPropertyWithoutEffectIsRefusedIfRecordsWouldBeSkipped(t *testing.T) {
+	topics := func() *TopicIngress { return Topics("a/in", statefun.Bytes("a/raw"), ByKey[[]byte]("a/order"), "in") }
+	for _, c := range []struct {
+		key, value string
+		in         Ingress
+		want       string
+	}{
+		{"auto.offset.reset", "earliest", topics(), "call FromEarliest"},
+		{"auto.offset.reset", "earliest", topics().FromEarliest(), "<nil>"},
+		{"group.id", "other", topics().FromGroupOffsets(), "would not read the offsets"},
+		{"group.id", "shop", topics().FromGroupOffsets(), "<nil>"},
+	} {
+		a := New("shop", Options{Brokers: []string{"kafka:9092"}, Properties: map[string]string{c.key: c.value}})
+		a.Function(statefun.Function{Type: "a/order", Invoke: func(*statefun.Context, statefun.Message) error { return nil }})
+		a.Ingress(c.in)
+		if _, err := a.draft.module(a); !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%s=%s: got %v, want %q", c.key, c.value, err, c.want)
 		}
 	}
 }
