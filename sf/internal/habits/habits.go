@@ -1,8 +1,8 @@
 // Package habits reads the source of an application, and names the mistakes that no running program can see.
 //
 // Only the test kit and dev use it, because they run beside the source. It reads the package of each
-// function's struct, and none of its imports. So it needs no go command and only milliseconds, but it does
-// not follow a call into another package.
+// function's struct, and of its imports only those whose errors it tests. So it needs no go
+// command and only milliseconds, but it does not follow a call into another package.
 package habits
 
 import (

@@ -19,14 +19,16 @@ import (
 
 // A source is a package. The types of its imports are unknown, so those are told by their names.
 type source struct {
-	files     *token.FileSet
-	pkg       *types.Package // nil if the package cannot be read
-	info      types.Info
-	functions []*ast.FuncDecl
-	code      map[types.Object]*ast.FuncDecl
-	fields    map[types.Object]*ast.Field // of structs, and parameters
-	madeBy    map[types.Object]ast.Expr   // the function whose result a declaration gives to a variable
-	intended  map[string]bool             // by FILE:LINE
+	files       *token.FileSet
+	pkg         *types.Package // nil if the package cannot be read
+	info        types.Info
+	functions   []*ast.FuncDecl
+	code        map[types.Object]*ast.FuncDecl
+	fields      map[types.Object]*ast.Field // of structs, and parameters
+	madeBy      map[types.Object]ast.Expr   // the function whose result a declaration gives to a variable
+	typeOf      map[types.Object]ast.Expr   // the type that a declaration gives to a variable
+	overwritten map[types.Object]bool
+	intended    map[string]bool // by FILE:LINE
 }
 
 var moduleLine = regexp.MustCompile(`(?m)^module\s+"?([^\s"]+)`)
@@ -53,7 +55,7 @@ func locate(compiled string) (file string, isThere bool) {
 // readPackageOf reads the package that a file belongs to.
 func readPackageOf(own string) *source {
 	s := &source{files: token.NewFileSet(), code: map[types.Object]*ast.FuncDecl{}, fields: map[types.Object]*ast.Field{}, intended: map[string]bool{}}
-	s.madeBy = map[types.Object]ast.Expr{}
+	s.madeBy, s.typeOf, s.overwritten = map[types.Object]ast.Expr{}, map[types.Object]ast.Expr{}, map[types.Object]bool{}
 	first := s.parse(own)
 	if first == nil {
 		return s
@@ -80,6 +82,19 @@ func readPackageOf(own string) *source {
 		}
 	}
 	return s
+}
+
+// neighbour reads an imported package of the module within which the program runs, or returns nil.
+func neighbour(importPath string) *source {
+	for _, whole := range []string{importPath, ownModule + importPath} {
+		dir, _ := locate(whole + "/")
+		if p, err := build.Default.ImportDir(dir, 0); filepath.IsAbs(dir) && err == nil && len(p.GoFiles) > 0 {
+			if other := readPackageOf(filepath.Join(dir, p.GoFiles[0])); other.pkg != nil {
+				return other
+			}
+		}
+	}
+	return nil
 }
 
 func (s *source) parse(name string) *ast.File {
@@ -110,6 +125,10 @@ func (s *source) index(file *ast.File) {
 			}
 		case *ast.ValueSpec:
 			s.indexValues(n)
+		case *ast.AssignStmt:
+			for _, target := range n.Lhs {
+				s.overwritten[s.object(target)] = true
+			}
 		case *ast.Field:
 			for _, name := range n.Names {
 				s.fields[s.info.Defs[name]] = n
@@ -120,6 +139,11 @@ func (s *source) index(file *ast.File) {
 }
 
 func (s *source) indexValues(n *ast.ValueSpec) {
+	for _, name := range n.Names {
+		if variable := s.info.Defs[name]; variable != nil {
+			s.typeOf[variable] = n.Type
+		}
+	}
 	for i, value := range n.Values {
 		if call, is := value.(*ast.CallExpr); is && len(n.Values) == len(n.Names) && s.info.Defs[n.Names[i]] != nil {
 			s.madeBy[s.info.Defs[n.Names[i]]] = call.Fun
