@@ -5,6 +5,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/jsontype"
 	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/unread"
+	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
 // withoutStrayKeys returns a codec that refuses stored JSON with a value that no field takes, as after a
@@ -24,4 +25,17 @@ func withoutStrayKeys(c codec, t reflect.Type) codec {
 		return unread.Unmarshal(src, into.Addr().Interface())
 	}
 	return c
+}
+
+// admitOwn fails the call at such a value in a start or a signal of the application, which may have
+// waited in a timer through many deployments.
+func admitOwn(ctx *statefun.Context, m statefun.Message, t reflect.Type) error {
+	if caller, _ := ctx.Caller(); caller == ctx.Self() || m.Origin().Topic != "" { // What was passed on has the keys of its producer.
+		return nil
+	}
+	err := unread.UnmarshalWith(readJSON, m.Bytes(), reflect.New(t).Interface())
+	if err != nil {
+		statefun.FailCall(ctx, err)
+	}
+	return err
 }

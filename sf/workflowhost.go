@@ -97,7 +97,7 @@ func (h host) Message(t reflect.Type) *runs.Type {
 	}
 	message.Admit = func(ctx *statefun.Context, m statefun.Message) error {
 		if caller, _ := ctx.Caller(); strings.HasPrefix(string(caller.Type), namespace+"/") {
-			return nil
+			return admitOwn(ctx, m, t)
 		}
 		return readWholeJSON(m.Bytes(), reflect.New(t).Interface())
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/statefun-kafka/statefun-kafka/sf"
 	"github.com/statefun-kafka/statefun-kafka/sf/sftest"
+	"github.com/statefun-kafka/statefun-kafka/sf/workflow"
 )
 
 type (
@@ -130,6 +131,24 @@ func TestAWaitingMessageIsCheckedWithoutTheFieldThatHasSentIt(t *testing.T) {
 		k.Deploy(sf.New("shop", sf.Func("takes", Takes[renamedSum]{}, sf.From[renamedSum]{})))
 		k.Advance(time.Hour)
 	}), "STATEFUN_REMOVED_KEYS=net_cents")
+}
+
+type Billing[S any] struct{}
+
+func (*Billing[S]) Run(*workflow.Context, S) error { return nil }
+
+func TestTheStartInATimerIsChecked(t *testing.T) {
+	before := sf.New("shop", sf.Func("delayer", Delayer[Billing[netSum], netSum]{}, sf.From[netSum]{}), workflow.Func("billing", Billing[netSum]{}))
+	for says, next := range map[string]sf.Part{
+		`takes the stored key "net_cents"`: workflow.Func("billing", Billing[renamedSum]{}, sf.From[renamedSum]{}),
+		"":                                 workflow.Func("billing", Billing[droppedSum]{}, sf.From[droppedSum]{}),
+	} {
+		wantFailure(t, failuresOf(before, func(k *sftest.Kit) {
+			k.Send("delayer", "a", netSum{500})
+			k.Deploy(sf.New("shop", next))
+			k.Advance(time.Hour)
+		}), says)
+	}
 }
 
 type Announcer[V any] struct {
