@@ -129,8 +129,8 @@ func (out Out[T]) PublishWithKey(ctx *Context, key string, value T, headers ...H
 		return
 	}
 	if encoded == nil {
-		ctx.warnOfMistake("publishes nil bytes, which are written as an empty value: call Delete for a tombstone, or publish []byte{}")
-		encoded = []byte{}
+		_ = ctx.failAtMistake("publishes nil bytes, which may mean a tombstone or an empty value: call Delete, or publish []byte{}")
+		return
 	}
 	ctx.publish(o.egress, o.Topic, key, encoded, headers)
 }

@@ -37,7 +37,7 @@ type RequestOptions struct {
 	// payment. Then a payment that arrives twice, or that the function sends again, counts once.
 	//
 	// A key stands for one request, so a charge and its refund need two. A key that the process has
-	// recently sent with another request gets a warning, and fails a test.
+	// recently sent to another path fails the call. With only another body, it fails a test.
 	Key string
 	// Path and Method replace those of the tag. The path follows the URL of the service, and may have a
 	// query. Escape its parts with url.PathEscape and url.QueryEscape.

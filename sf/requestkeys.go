@@ -1,7 +1,11 @@
 package sf
 
 import (
+	"cmp"
+	"fmt"
 	"hash/maphash"
+	"net/http"
+	"strings"
 	"sync"
 
 	"github.com/statefun-kafka/statefun-kafka/statefun"
@@ -17,7 +21,7 @@ type sentKeys struct {
 	turns    uint64
 }
 
-type sentRequest struct{ content, message, turn uint64 }
+type sentRequest struct{ target, content, message, turn uint64 }
 
 // mostSentKeys bounds the memory. A mistake in the code comes again, so no key need be kept for long.
 const mostSentKeys = 10_000
@@ -32,11 +36,20 @@ func (f *function) shareSentKeys() {
 	}
 }
 
-// checkKey lets an equal request pass, which is what a key is for.
+// checkKey lets an equal request pass, which is what a key is for. It fails the call for what is surely
+// another request. Another body alone may come of a message that its producer has repeated with a new time.
 func (ctx *Context) checkKey(service statefun.TypeName, r statefun.Request, body []byte) {
+	if r.Method == http.MethodGet || r.Method == http.MethodHead { // They change nothing.
+		return
+	}
 	s := ctx.turn.function.sentKeys
+	path, _, _ := strings.Cut(r.Path, "?")
 	at := maphash.Comparable(s.seed, [2]string{string(service), r.Key})
-	now := sentRequest{content: maphash.Comparable(s.seed, [3]string{r.Method, r.Path, string(body)}), message: maphash.String(s.seed, ctx.sdk.MessageID())}
+	now := sentRequest{
+		target:  maphash.Comparable(s.seed, [2]string{cmp.Or(r.Method, http.MethodPost), path}),
+		content: maphash.Comparable(s.seed, [2]string{r.Path, string(body)}),
+		message: maphash.String(s.seed, statefun.MessageIDOf(ctx.sdk)),
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if ctx.turn.number == 0 {
@@ -46,9 +59,14 @@ func (ctx *Context) checkKey(service statefun.TypeName, r statefun.Request, body
 	now.turn = ctx.turn.number
 	earlier, isKnown := s.requests[at]
 	isRepeatedCall := earlier.message == now.message && earlier.turn != now.turn // The earlier call has had no effect.
-	if isKnown && earlier.content != now.content && !isRepeatedCall {
-		ctx.warnOfMistake("has sent a request to "+string(service)+" with the Key of another request, so the service may ignore it: "+
-			"give each request its own Key, or none", "key", r.Key)
+	const advice = " with the Key of another request, so the service may ignore it: give each request its own Key, or none"
+	switch {
+	case !isKnown || isRepeatedCall || earlier.target == now.target && earlier.content == now.content:
+	case earlier.target != now.target || earlier.turn == now.turn && ctx.turn.function.batchOf == nil:
+		_ = ctx.failAtMistake(fmt.Sprintf("sends a request to %s%s. The Key is %.100q", service, advice, r.Key))
+		return // The earlier request stays, so that the repeated call fails too.
+	default:
+		ctx.warnOfMistake("has sent a request to "+string(service)+advice, "key", r.Key)
 	}
 	if len(s.requests) >= mostSentKeys {
 		clear(s.requests)

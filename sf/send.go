@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
@@ -144,8 +143,9 @@ type timer[M any] struct {
 
 // timerUses is what the process has seen of one field.
 type timerUses struct {
-	warnedOfDelay       sync.Once
-	withKey, withoutKey atomic.Bool
+	warnedOfDelay sync.Once
+	firstUse      sync.Once
+	hasKey        bool // at the first use
 }
 
 func newTimer[M any](f *function, declared reflect.StructField, w way[M]) *bound[timer[M]] {
@@ -199,12 +199,9 @@ func (t *timer[M]) cancel(ctx *Context) {
 // remove is a part of each use of a timer. It finds a For that was forgotten in one place, where
 // Cancel would cancel nothing.
 func (t *timer[M]) remove(ctx *Context) {
-	this, other := &t.uses.withoutKey, &t.uses.withKey
-	if t.hasKey {
-		this, other = other, this
-	}
-	if !this.Load() && !this.Swap(true) && other.Load() {
-		ctx.warnOfMistake("uses " + t.field + " in another way than before: a timer with For is neither replaced nor canceled without For. " +
+	t.uses.firstUse.Do(func() { t.uses.hasKey = t.hasKey })
+	if t.hasKey != t.uses.hasKey {
+		_ = ctx.failAtMistake("uses " + t.field + " in another way than before: a timer with For is neither replaced nor canceled without For. " +
 			"Write For at each use of the field, or at none")
 	}
 	ctx.sdk.Cancel(t.token)
@@ -256,7 +253,7 @@ func (t Timer[M]) At(ctx *Context, date time.Time, message M) {
 func (t Timer[M]) Cancel(ctx *Context) { t.timer.in(ctx).cancel(ctx) }
 
 // For returns a timer of its own for each key, such as the id of an order. A field that is used
-// both with and without For gets a warning, and fails a test.
+// both with and without For fails the call.
 func (t Timer[M]) For(key string) Timer[M] { return Timer[M]{forKey(t.timer, key)} }
 
 // TimerTo is a [Timer] whose message goes to the function S, as that of a [To] does. An address has

@@ -2,6 +2,7 @@ package sftest_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -25,6 +26,7 @@ type Clerk struct {
 	Last   time.Time                 `state:"last"`
 	Times  sf.Map[string, time.Time] `state:"times"`
 	Visits sf.Map[string, *Visit]    `state:"visits"`
+	Files  sf.Out[[]byte]            `topic:"files"`
 	Later  sf.Timer[Other]           `timer:"later"`
 	Charge sf.Request[Order]         `service:"bank" path:"charges" answer:"false"`
 	Refund sf.Request[Order]         `service:"bank" path:"refunds" answer:"false"`
@@ -75,6 +77,39 @@ func TestMistakesOfAHandlerFailTheTest(t *testing.T) {
 		}), "\n")
 		if !strings.Contains(got, c.says) || c.says == "" && got != "" {
 			t.Errorf("case %d: the failures are %q, want %q", i, got, c.says)
+		}
+	}
+}
+
+func TestMistakesThatLoseWorkFailEachAttemptOfTheCall(t *testing.T) {
+	key := sf.RequestOptions{Key: "k"}
+	charge := func(ctx *sf.Context, c *Clerk) { c.Charge.SendWith(ctx, Order{}, key) }
+	for i, c := range []struct {
+		says          string
+		first, second func(*sf.Context, *Clerk)
+	}{
+		{`The Key is "k"`, charge, func(ctx *sf.Context, c *Clerk) { c.Refund.SendWith(ctx, Order{}, key) }},
+		{`The Key is "k"`, charge, func(ctx *sf.Context, c *Clerk) { charge(ctx, c); c.Charge.SendWith(ctx, Order{1}, key) }},
+		{"", charge, charge},
+		{"", charge, func(ctx *sf.Context, c *Clerk) {
+			c.Refund.SendWith(ctx, Order{}, sf.RequestOptions{Key: "k", Method: "GET"})
+		}},
+		{"Write For at each use", func(ctx *sf.Context, c *Clerk) { c.Later.For("a").After(ctx, time.Hour, Other{}) },
+			func(ctx *sf.Context, c *Clerk) { c.Later.Cancel(ctx) }},
+		{"nil bytes", charge, func(ctx *sf.Context, c *Clerk) { c.Files.Publish(ctx, nil) }},
+	} {
+		k := sftest.New(t, clerkThat(func(ctx *sf.Context, clerk *Clerk) {
+			if ctx.ID() == "first" {
+				c.first(ctx, clerk)
+			} else {
+				c.second(ctx, clerk)
+			}
+		}))
+		k.Post("clerk", "first", Order{})
+		for _, id := range []string{"second", "third"} {
+			if err := k.Try(func() { k.Post("clerk", id, Order{}) }); (err == nil) != (c.says == "") || !strings.Contains(fmt.Sprint(err), c.says) {
+				t.Errorf("case %d: the error is %v, want %q", i, err, c.says)
+			}
 		}
 	}
 }
