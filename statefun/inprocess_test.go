@@ -73,7 +73,7 @@ func doSomethingOdd(r *rand.Rand, ctx *statefun.Context, m statefun.Message) err
 		spec.Set(ctx, value)
 	case 7:
 		caller, _ := ctx.Caller()
-		ctx.Send(to, statefun.String.Of(fmt.Sprintf("%q", fmt.Sprint(ctx.Self(), caller, ctx.MessageID(), m.Headers(), m.Bytes() == nil))))
+		ctx.Send(to, statefun.String.Of(fmt.Sprintf("%q", fmt.Sprint(ctx.Self(), caller, statefun.MessageIDOf(ctx), m.Headers(), m.Bytes() == nil))))
 	case 8:
 		return rarely[error](r, nil, &statefun.InvalidMessageError{Field: "f"}, &statefun.BusyError{After: time.Second})
 	}

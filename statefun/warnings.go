@@ -6,7 +6,6 @@ import (
 	"os"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/jsontype"
@@ -30,7 +29,6 @@ type warnings struct {
 	to      func(text string) // takes the place of the log; may be nil
 	atStart []warning         // of the functions
 	start   sync.Once
-	emptyID atomic.Bool
 
 	mu     sync.Mutex
 	logged map[string]bool
@@ -155,24 +153,5 @@ func (c Case) describe() string {
 func warnOfTypeName(name TypeName) {
 	if _, _, err := name.Split(); err != nil && name != "" {
 		declared.Warn("%v, so no message can be sent with it: write it like shop/Order", err)
-	}
-}
-
-// warnOfEmptyID follows a result of MessageID that would give all messages one idempotency key.
-func (ctx *Context) warnOfEmptyID() {
-	c := ctx.call
-	if c.served.warnings.emptyID.Load() {
-		return
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	switch {
-	case ctx.open() != nil: // A test may be over, and have no log any more.
-	case ctx.invocation == nil:
-		c.served.warn(warning{c.self.Type, "MessageID is empty in a batch: use the Topic, Partition and Offset of each record"})
-	default:
-		c.served.warnings.emptyID.Store(true)
-		c.served.warn(warning{c.self.Type, "MessageID is empty, so it cannot tell messages apart (this is logged once): " +
-			"set forwardHeaders: true on the ingress, or call ForwardHeaders on an embedded one. In a test, use statefuntest.Forwarded"})
 	}
 }

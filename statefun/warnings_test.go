@@ -136,24 +136,14 @@ func TestAStateVariableThatWasNeverSetIsRefused(t *testing.T) {
 	mustContain(t, fmt.Sprint(err), "state 0 is nil")
 }
 
-func TestTheFirstEmptyMessageIDIsLogged(t *testing.T) {
-	log := newTestLog(t)
-	f := statefun.Function{Type: "t/f", Invoke: func(ctx *statefun.Context, _ statefun.Message) error {
+func TestAskingForAMissingIDFailsTheCall(t *testing.T) {
+	ask := func(ctx *statefun.Context, _ statefun.Message) error {
 		ctx.MessageID()
 		return nil
-	}}
-	batches := statefun.Batches[bool]{Message: statefun.Bool, Handle: func(ctx *statefun.Context, _ []statefun.Record[bool]) error {
-		ctx.MessageID()
-		return nil
-	}}.Function("t/batches")
-	h, yes := statefuntest.New(log, f, batches), statefun.Bool.Of(true)
-	h.Send(f.Type.At("a"), statefuntest.Forwarded(yes, statefun.Origin{Topic: "in"}))
-	if log.text != "" {
-		t.Errorf("a message with an id got a warning: %s", log.text)
 	}
-	h.Produce(batches.Type, "in", yes)
-	h.SendAll(f.Type.At("a"), yes, yes)
-	mustContain(t, log.text, "forwardHeaders: true", "MessageID is empty in a batch")
+	yes := statefun.Bool.Of(true)
+	wantError(t, errorOf(t, statefuntest.Forwarded(yes, statefun.Origin{Topic: "in"}), ask), "")
+	wantError(t, errorOf(t, yes, ask), "forwardHeaders: true")
 }
 
 func TestADateFromNowComesBackAsTheTimeOfItsMessage(t *testing.T) {

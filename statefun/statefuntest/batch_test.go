@@ -71,11 +71,11 @@ func TestWhatABatchCannotDo(t *testing.T) {
 func TestAMessageOfABatchHasNoIDThatWouldChangeWithTheCut(t *testing.T) {
 	var ids []string
 	next := statefun.Function{Type: "t/next", Invoke: func(ctx *statefun.Context, _ statefun.Message) error {
-		ids = append(ids, ctx.MessageID())
+		ids = append(ids, statefun.MessageIDOf(ctx))
 		return nil
 	}}
 	f := batchesOf(func(ctx *statefun.Context, _ numberRecords) error {
-		ids = append(ids, ctx.MessageID())
+		ids = append(ids, statefun.MessageIDOf(ctx))
 		ctx.Send(next.Type.At("a"), statefun.Int64.Of(1))
 		return nil
 	})

@@ -15,10 +15,9 @@ func TestAMessageHasTheIDOfItsRecordOrTheOneThatTheWorkerGaveIt(t *testing.T) {
 	}}
 	h := statefuntest.New(t, fn)
 	value := statefun.String.Of("v")
-	h.Send(fn.Type.At("a"), value)
 	h.Send(fn.Type.At("a"), statefuntest.Forwarded(value, statefun.Origin{Topic: "in", Partition: 2, Offset: 7}))
 	h.Send(fn.Type.At("a"), value.WithHeaders(statefun.Header{Key: "statefun.kafka/id", Value: []byte("test/g/in/0/1.0")}))
-	for i, want := range []string{"", "test/f/in/2/7", "test/g/in/0/1.0"} {
+	for i, want := range []string{"test/f/in/2/7", "test/g/in/0/1.0"} {
 		if ids[i] != want {
 			t.Errorf("message %d has the id %q, want %q", i, ids[i], want)
 		}
