@@ -137,39 +137,43 @@ func generated(seed uint64, prefix string) reflect.Value {
 }
 
 func TestAGeneratedValueComesBackEqualOrIsRefusedByName(t *testing.T) {
+	for place, codecOf := range ways {
+		tryGeneratedValues(t, place, codecOf)
+	}
+}
+
+func tryGeneratedValues(t *testing.T, place string, codecOf func(*function, reflect.Type) codec) {
 	named := regexp.MustCompile(`not UTF-8|JSON cannot carry|offset has seconds|year outside|turn into nil|give sf\.only\w+ the method|use the pointer`)
 	hasValue := regexp.MustCompile(`true|Zürich|128|0\.1|2001`)
-	for place, codecOf := range ways {
-		kept, refused, protected := 0, 0, 0
-		for seed := range uint64(1000) {
-			f, value, renamed := newFunction(), generated(seed, ""), reflect.New(generated(seed, "new_").Type()).Elem()
-			if place == "state" && seed%2 == 0 && !value.Field(0).IsZero() { // It need be no struct, and a nil one is absent.
-				value, renamed = value.Field(0), renamed.Field(0)
-			}
-			c := codecOf(f, value.Type())
-			stored, err := c.encode(value)
-			if err != nil || len(f.builder.problems) > 0 {
-				if refused++; !named.MatchString(fmt.Sprint(err, f.builder.problems)) {
-					t.Errorf("%s, seed %d: %s is refused with: %v %v", place, seed, spelled(value), err, f.builder.problems)
-				}
-				continue
-			}
-			kept++
-			back := reflect.New(value.Type()).Elem()
-			if err := c.decode(stored, back); err != nil || spelled(back) != spelled(value) {
-				t.Errorf("%s, seed %d: %s comes back as %s, %v", place, seed, spelled(value), spelled(back), err)
-			}
-			if place != "state" && place != "timer" { // Package runs checks the keys of a journal.
-				continue
-			}
-			if err := codecOf(f, renamed.Type()).decode(stored, renamed); err != nil && strings.Contains(err.Error(), "takes the stored key") {
-				protected++
-			} else if err != nil || hasValue.Match(stored) && spelled(renamed) != spelled(value) {
-				t.Errorf("%s, seed %d: with other tags, %s is read as %s, %v", place, seed, stored, spelled(renamed), err)
-			}
+	kept, refused, protected := 0, 0, 0
+	for seed := range uint64(1000) {
+		f, value, renamed := newFunction(), generated(seed, ""), reflect.New(generated(seed, "new_").Type()).Elem()
+		if place == "state" && seed%2 == 0 && !value.Field(0).IsZero() { // It need be no struct, and a nil one is absent.
+			value, renamed = value.Field(0), renamed.Field(0)
 		}
-		if min(kept, refused) < 100 || protected < 100 && (place == "state" || place == "timer") {
-			t.Errorf("%s: %d values were kept, %d refused, and %d protected from other tags", place, kept, refused, protected)
+		c := codecOf(f, value.Type())
+		stored, err := c.encode(value)
+		if err != nil || len(f.builder.problems) > 0 {
+			if refused++; !named.MatchString(fmt.Sprint(err, f.builder.problems)) {
+				t.Errorf("%s, seed %d: %s is refused with: %v %v", place, seed, spelled(value), err, f.builder.problems)
+			}
+			continue
 		}
+		kept++
+		back := reflect.New(value.Type()).Elem()
+		if err := c.decode(stored, back); err != nil || spelled(back) != spelled(value) {
+			t.Errorf("%s, seed %d: %s comes back as %s, %v", place, seed, spelled(value), spelled(back), err)
+		}
+		if place != "state" && place != "timer" { // Package runs checks the keys of a journal.
+			continue
+		}
+		if err := codecOf(f, renamed.Type()).decode(stored, renamed); err != nil && strings.Contains(err.Error(), "takes the stored key") {
+			protected++
+		} else if err != nil || hasValue.Match(stored) && spelled(renamed) != spelled(value) {
+			t.Errorf("%s, seed %d: with other tags, %s is read as %s, %v", place, seed, stored, spelled(renamed), err)
+		}
+	}
+	if min(kept, refused) < 100 || protected < 100 && (place == "state" || place == "timer") {
+		t.Errorf("%s: %d values were kept, %d refused, and %d protected from other tags", place, kept, refused, protected)
 	}
 }
