@@ -7,11 +7,23 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 )
+
+// bank is another package of the program's module.
+const bank = `package bank
+import ("errors"; "` + ownModule + `sf/workflow")
+var ErrDown, ErrDeclined = errors.New("down"), workflow.NewError("declined", "the card is declined")
+`
 
 // Each line of the program that must be named ends with its verdict, and with words of the finding.
 func TestMistakesAreNamedAndNothingElseIs(t *testing.T) {
-	const path = "testdata/shop.go.txt"
+	path, _ := filepath.Abs("testdata/shop.go.txt")
+	t.Chdir(t.TempDir())
+	module := fstest.MapFS{"go.mod": {Data: []byte("module shop\n")}, "bank/bank.go": {Data: []byte(bank)}}
+	if err := os.CopyFS(".", module); err != nil {
+		t.Fatal(err)
+	}
 	s := readPackageOf(path)
 	findings := append(s.check("Order"), s.check("Flow")...)
 	text, err := os.ReadFile(path)
