@@ -14,6 +14,7 @@ const (
 	HindranceSkipping        = "skipping"         // the latest records of a topic, or messages of a function, were all dropped
 	HindranceLimit           = "limit"            // calls or reading wait at a limit, and not only because there is much to do
 	HindranceSlowCall        = "slow-call"        // a function has not answered for half of its time-out, or answers no call
+	HindranceDeaths          = "deaths"           // the owners of a partition die again and again
 	HindranceDraining        = "draining"         // a stop or a hand-over of partitions waits for calls or requests
 	HindranceRetrying        = "retrying"         // the worker fails at something again and again
 	HindranceClientsWait     = "clients-wait"     // web clients wait long for their answers
@@ -29,7 +30,7 @@ const (
 
 // Hindrance is a problem that one worker finds by itself.
 type Hindrance struct {
-	Kind   string     `json:"kind" enum:"not-ready,open-transaction,recording,canary-down,canary-ended,mostly-invalid,code-differs,skipping,limit,slow-call,draining,retrying,clients-wait,clients-fail,stopped,timers-wait,timers-overtake,large-state,multiplying,table-loads,throttled,topic-changed,not-read"`
+	Kind   string     `json:"kind" enum:"not-ready,open-transaction,recording,canary-down,canary-ended,mostly-invalid,code-differs,skipping,limit,slow-call,deaths,draining,retrying,clients-wait,clients-fail,stopped,timers-wait,timers-overtake,large-state,multiplying,table-loads,throttled,topic-changed,not-read"`
 	What   string     `json:"what" doc:"One sentence, without a full stop"`
 	Why    string     `json:"why,omitempty" doc:"What is known of the cause"`
 	Since  *time.Time `json:"since,omitempty" doc:"When it began, if it is known"`

@@ -167,6 +167,10 @@ func FirstKey() []byte { return []byte{KindBarrier, 'f'} }
 // StartKey returns the key of the row that says where the state begins in a partition of the changelog.
 func StartKey() []byte { return []byte{KindBarrier, 's'} }
 
+// DeathsKey returns the key of the row that tells the next owner of a partition how the last one has
+// ended. It is of the barrier's kind too.
+func DeathsKey() []byte { return []byte{KindBarrier, 'd'} }
+
 // IngressKey returns the key of the row that says since when a topic is read.
 func IngressKey(topic string) []byte { return appendString([]byte{KindIngress}, topic) }
 

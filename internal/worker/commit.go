@@ -92,6 +92,7 @@ func (l *loop) cut() {
 	for _, b := range l.next.Barriers() {
 		tx.AddBarrier(b, l.opened.self.Name)
 	}
+	l.deaths.Cut()
 	tx.switches = l.messages.Cut(l.state.Now()) // must precede the cut of the partitions, because it may give them rows
 	for p := range l.partitions.All() {
 		if p.Task() != nil && p.Task().Rows.Touched() {
@@ -217,6 +218,7 @@ func (l *loop) abort() {
 		switch p.Stage() {
 		case partitions.Revoking:
 			p.Outbox().Close()
+			l.deaths.Close(p.ID())
 			l.partitions.Remove(p.ID())
 		case partitions.Restoring:
 			again = append(again, p.ID())

@@ -66,6 +66,11 @@
 //  3. The group gets the partition back after that commit. If the record is not done by then, the
 //     next owner processes it.
 //
+// # When the record kills the process
+//
+// After a death, package deaths holds calls in process between dispatch and their start, until a commit
+// has noted them. So a later owner finds the call that kills, and lets it fail.
+//
 // # Why there is one loop
 //
 // A goroutine for each partition was rejected. All of them would have to stop for each commit, which needs a lock at every step, a rule for

@@ -107,6 +107,7 @@ func (l *loop) observe() {
 	l.health.reading.Look()
 	l.health.logins.Look()
 	l.health.gauges.measure()
+	l.deaths.Forget()
 }
 
 // mayApply reports whether an answer is to be applied. If it is not, the answer has had no effect, and
@@ -134,7 +135,7 @@ func (l *loop) beforeApply(c *calls.Call) {
 	l.next.CountAnswer(c)
 	l.gate.Answered(&c.Call.Call, &c.Effects)
 	l.rejections.Accepted(&c.Call.Call)
-	l.rejections.KeepUnheardRefusals(c)
+	l.rejections.KeepUntaken(c)
 }
 
 // afterApply has all who count an answer as a success, which is certain only now.
@@ -258,6 +259,7 @@ func (l *loop) afterCommit(tx *cutTransaction) {
 	for _, g := range tx.discoveries {
 		l.discoveries.Committed(g)
 	}
+	l.deaths.Committed()                               // After the tasks, because it makes calls.
 	l.messages.LearnEnds(l.state.Epoch(), tx.switches) // The end of a mailbox now lies behind the records of this transaction.
 }
 
@@ -290,6 +292,7 @@ func (l *loop) dropUncommitted() {
 	l.next.Drop()
 	l.recorder.Settle(l.state.Now()) // After Drop, because a new run begins only while nothing is collected.
 	l.messages.Abort()
+	l.deaths.Aborted()
 	l.dispatcher.Forget()         // Its ready addresses belong to the old tasks. The new ones report theirs.
 	l.restores.Takeovers.Cancel() // Their barriers were in the dropped transactions.
 }
@@ -300,6 +303,9 @@ func (l *loop) dropUncommitted() {
 func (l *loop) beginStop() {
 	l.state.BeginLastCommit()
 	l.health.readiness.Ready.Unready("stopping")
+	for p := range l.partitions.Running() {
+		l.deaths.Leave(p.ID())
+	}
 	l.next.DropBarriers()
 	l.restores.Takeovers.Cancel()
 	l.outbox.Stop()
@@ -380,6 +386,7 @@ func (l *loop) hindrances() []control.Hindrance {
 		l.health.quotas.Hindrances(name),
 		l.health.readiness.Hindrances(),
 		l.features.probes.Declarations.Hindrances(),
+		l.deaths.Hindrances(name),
 		l.drains.Hindrances(),
 		l.health.stops.Hindrances(name),
 		l.discoveries.Hindrances(name, now),

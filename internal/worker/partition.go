@@ -111,6 +111,9 @@ func (l *loop) startPartition(p *partitions.Partition) error {
 	if err := l.partitions.Start(p, t, from, l.state.Now()); err != nil {
 		return err
 	}
+	if err := l.deaths.Open(p.ID(), t.Rows); err != nil {
+		return err
+	}
 	l.messages.Open(p.ID(), t, p.Mailbox())
 	return l.partitions.Serve(l.state.Context(), p, l.outbox, stored)
 }
@@ -149,9 +152,11 @@ func (l *loop) stopPartition(id int32) {
 	}
 	l.messages.Close(id)
 	if p.Stage() == partitions.Running {
+		l.deaths.Leave(id)
 		l.partitions.Revoke(p)
 		return
 	}
+	l.deaths.Close(id)
 	l.partitions.Remove(p.ID())
 }
 
@@ -231,5 +236,6 @@ func (l *loop) closePartition(p *partitions.Partition) {
 	}
 	p.Outbox().Close()
 	l.messages.Drop(p.ID())
+	l.deaths.Close(p.ID())
 	l.partitions.Remove(p.ID())
 }

@@ -28,8 +28,8 @@ const (
 )
 
 // unrelatedProblems say nothing about whether work goes on. The first two are reported for a minute after
-// their cause, and a run may have fewer workers than its standbys need.
-var unrelatedProblems = []string{"clients-fail", "requests-fail", "runs-failed", "no-standby"}
+// their cause, and a run may have fewer workers than its standbys need. Deaths are reported after they have ended.
+var unrelatedProblems = []string{"clients-fail", "requests-fail", "runs-failed", "no-standby", "deaths"}
 
 // statusCheck is the result of one status --check.
 type statusCheck struct {

@@ -28,7 +28,7 @@ type Status struct {
 
 // Trouble is something that is wrong.
 type Trouble struct {
-	Kind     TroubleKind `json:"kind" enum:"no-answer,restoring,endpoint-down,endpoint-refuses,service-down,service-paused,no-endpoint,function-paused,failing,address-paused,given-up,runs-failed,module-refused,held-back,partitions-added,not-ready,open-transaction,recording,canary-down,canary-ended,mostly-invalid,code-differs,skipping,limit,slow-call,draining,retrying,clients-wait,clients-fail,requests-wait,requests-fail,egress-removed,undelivered,no-standby,modules-differ,old-worker,schedule-ahead,stopped,timers-wait,timers-overtake,large-state,multiplying,table-loads,throttled,topic-changed,not-read"`
+	Kind     TroubleKind `json:"kind" enum:"no-answer,restoring,endpoint-down,endpoint-refuses,service-down,service-paused,no-endpoint,function-paused,failing,address-paused,given-up,runs-failed,module-refused,held-back,partitions-added,not-ready,open-transaction,recording,canary-down,canary-ended,mostly-invalid,code-differs,skipping,limit,slow-call,deaths,draining,retrying,clients-wait,clients-fail,requests-wait,requests-fail,egress-removed,undelivered,no-standby,modules-differ,old-worker,schedule-ahead,stopped,timers-wait,timers-overtake,large-state,multiplying,table-loads,throttled,topic-changed,not-read"`
 	What     string      `json:"what" doc:"One sentence, without a full stop"`
 	Why      string      `json:"why,omitempty" doc:"The last error"`
 	Since    *time.Time  `json:"since,omitempty" doc:"When it began, if it is known"`

@@ -297,7 +297,7 @@ func (s *Service) make(ctx context.Context, feed *partitionFeed, of *run, step *
 		step = nil
 	}
 	began, own := time.Now(), s.client.own.Load()
-	o := s.send(ctx, &r, sending{own, stored.trace, step})
+	o := s.AdmitStep.send(ctx, s, of, &r, sending{own, stored.trace, step})
 	s.Metrics.seconds.WithLabelValues(s.Egress.ID.String()).Observe(time.Since(began).Seconds())
 	o.why += s.client.route
 	o.safe, o.renewed = r.Safe(), o.denied() && s.renew(own)

@@ -109,7 +109,8 @@ func (w *World) Config(dir string) worker.Config {
 	}
 	return worker.Config{
 		Module: w.Module, Brokers: w.Brokers, StateDir: dir, WorkerID: "w1",
-		Dial: memnet.Dial, Listen: memnet.Listen, ClientOptions: virtual.ClientOptions(),
+		CannotKill: true, // Most tests count transactions or time calls, also after a kill.
+		Dial:       memnet.Dial, Listen: memnet.Listen, ClientOptions: virtual.ClientOptions(),
 		Logger: slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level})),
 	}
 }

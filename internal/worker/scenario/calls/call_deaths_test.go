@@ -1,0 +1,257 @@
+package calls
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/state"
+	"github.com/statefun-kafka/statefun-kafka/internal/steps"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker/httpout"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/lab"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
+)
+
+// supervised is a lab whose function kills the worker at the message "poison", unless the program is "fixed".
+type supervised struct {
+	*lab.Lab
+	dies    chan struct{}
+	program atomic.Value
+	delay   time.Duration // until the death
+	deaths  int
+}
+
+func newSupervised(t *testing.T, moduleText string) *supervised {
+	m := &supervised{dies: make(chan struct{}, 1)}
+	m.program.Store("broken")
+	m.Lab = lab.New(t, lab.Setting{Module: moduleText, Change: func(c *worker.Config) {
+		c.CannotKill, c.Program = false, m.program.Load().(string)
+	}}, func(ctx context.Context, call *lab.Call, r *lab.Reply) error {
+		if slices.ContainsFunc(call.Arguments, func(a []byte) bool { return string(a) == "poison" }) {
+			m.kill(ctx)
+		}
+		return lab.Echo(ctx, call, r)
+	})
+	return m
+}
+
+func (m *supervised) kill(ctx context.Context) {
+	if m.program.Load() != "fixed" {
+		time.Sleep(m.delay)
+		m.dies <- struct{}{}
+		<-ctx.Done()
+	}
+}
+
+// supervise restarts the worker without its disk whenever it dies, until it has lived for so long.
+func (m *supervised) supervise(calm time.Duration) {
+	for m.deaths < 10 {
+		select {
+		case <-m.dies:
+			m.deaths++
+			m.KillAndWipe()
+			m.Start()
+		case <-time.After(calm):
+			return
+		}
+	}
+}
+
+func (m *supervised) expectDeaths(want int) {
+	m.T.Helper()
+	if m.deaths != want {
+		m.T.Fatalf("the worker has died %d times, want %d", m.deaths, want)
+	}
+}
+
+func TestAMessageThatKillsItsWorkerBecomesADeadLetterAndAllOthersAreExact(t *testing.T) {
+	t.Parallel()
+	for delay, deaths := range map[time.Duration]int{0: 5, 300 * time.Millisecond: 6} {
+		virtual.Subtest(t, delay.String(), func(t *testing.T) {
+			m := newSupervised(t, lab.EndpointWith("onFailure: dead-letter"))
+			m.delay = delay
+			for i := range 40 {
+				lab.PutFor(m.Lab, fmt.Sprint("good", i), "r")
+			}
+			for _, value := range []string{"before", "poison", "after"} {
+				lab.PutFor(m.Lab, "bad", value)
+			}
+			m.Start()
+			m.supervise(40 * time.Second)
+			m.expectDeaths(deaths)
+			m.Expect("bad", "1:before", "2:after")
+			for i := range 40 {
+				m.Expect(fmt.Sprint("good", i), "1:r")
+			}
+			if letter := m.Letter(); letter.Reason != "crash" || letter.Function != "test/f" || letter.Key != "bad" {
+				t.Errorf("the dead letter is of %s/%s, for the reason %s", letter.Function, letter.Key, letter.Reason)
+			}
+			m.Says("may have killed a worker", "test/f/bad")
+		})
+	}
+}
+
+func TestAnAddressThatKillsItsWorkerWaitsForAnOperatorOrAnotherProgram(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		m := newSupervised(t, lab.ModuleText)
+		lab.PutFor(m.Lab, "bad", "poison")
+		m.Start()
+		m.supervise(20 * time.Second)
+		m.Reports("5 owners in a row have died")
+		m.supervise(2 * time.Minute)
+		m.expectDeaths(5)
+		m.Says("address is parked", "test/f/bad", "has killed the worker's process 3 times")
+
+		if err := m.Stop(); err != nil {
+			t.Fatal(err)
+		}
+		m.Start()
+		m.supervise(time.Minute)
+		m.expectDeaths(5)
+		lab.PutFor(m.Lab, "good", "r")
+		m.Expect("good", "1:r")
+
+		m.Operator("bad", control.Change{Action: control.ActionRetry})
+		m.supervise(30 * time.Second)
+		m.expectDeaths(6)
+
+		m.program.Store("fixed")
+		m.Kill()
+		m.Start()
+		m.supervise(time.Minute)
+		m.Expect("bad", "1:poison")
+	})
+}
+
+func TestKillsFromOutsideBlameNoMessage(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		m := newSupervised(t, lab.EndpointWith("onFailure: dead-letter"))
+		m.Become(func(ctx context.Context, call *lab.Call, r *lab.Reply) error {
+			select { // No call ends before the next kill, so each one is a suspect.
+			case <-time.After(3 * time.Second):
+				return lab.Echo(ctx, call, r)
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		})
+		for i := range 10 {
+			lab.PutFor(m.Lab, fmt.Sprint("k", i), "r")
+		}
+		for range 15 {
+			m.Up()
+			time.Sleep(100 * time.Millisecond)
+			m.Kill()
+		}
+		m.Up()
+		m.Says("call is postponed")
+		time.Sleep(time.Minute)
+		for i := range 10 {
+			m.Expect(fmt.Sprint("k", i), "1:r")
+		}
+		if letters := m.Read("app-dead-letter"); len(letters) > 0 {
+			t.Errorf("there are %d dead letters", len(letters))
+		}
+	})
+}
+
+func TestAMessageIsClearedWhenItReturnsAfterFourDeathsAtTheWorstMoments(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		m := newSupervised(t, lab.EndpointWith("onFailure: dead-letter"))
+		var calls atomic.Int32
+		m.Become(func(ctx context.Context, call *lab.Call, r *lab.Reply) error {
+			if calls.Add(1) <= 4 {
+				m.kill(ctx)
+			}
+			return lab.Echo(ctx, call, r)
+		})
+		lab.PutFor(m.Lab, "unlucky", "r")
+		m.Start()
+		m.supervise(20 * time.Second)
+		m.expectDeaths(4)
+		m.Expect("unlucky", "1:r")
+	})
+}
+
+func TestAStepThatKillsItsWorkerFails(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		m := newSupervised(t, lab.ModuleText+"---\nkind: statefun-kafka.v1/http-egress\nspec: {id: test/step.work, endpoint: test/*}\n")
+		bind := func(r *steps.Request) (func(context.Context) steps.Report, error) {
+			return func(ctx context.Context) steps.Report {
+				if r.Key == "bad" {
+					m.kill(ctx)
+				}
+				return steps.Report{Value: []byte(`"done"`)}
+			}, nil
+		}
+		change := m.Change
+		m.Change = func(c *worker.Config) {
+			change(c)
+			*c = lab.InProcess(*c)
+			c.Module.HTTPEgresses[0].Endpoint = &c.Module.Endpoints[0]
+			c.Steps = &steps.Server{Logger: lab.Discard}
+			c.Steps.Add(&steps.Step{Name: "work", Timeout: time.Hour, Concurrent: 100, Bind: bind})
+			t.Cleanup(c.Steps.Close)
+		}
+		m.Become(runOfOneStep)
+		for _, id := range []string{"a", "bad", "b"} {
+			lab.PutFor(m.Lab, id, "start")
+		}
+		m.Start()
+		m.supervise(20 * time.Second)
+		m.expectDeaths(5)
+		m.Expect("a", `"done"`)
+		m.Expect("b", `"done"`)
+		m.Expect("bad", "its code has killed the worker's process 3 times, and does not run again until the program changes, or for a day")
+		m.Says("fails without being made", "test/f/bad")
+	})
+}
+
+// runOfOneStep asks for a step, again whenever that is busy, and puts out its result or its error.
+func runOfOneStep(_ context.Context, call *lab.Call, r *lab.Reply) error {
+	var answer struct{ Base64 []byte }
+	var report steps.Report
+	if json.Unmarshal(call.Arguments[0], &answer) != nil {
+		request := fmt.Sprintf(`{"json":{"step":"work","key":%q},"tag":1}`, call.Target.ID)
+		r.Value(protocol.TypeName{Namespace: "test", Name: "step.work"}, httpout.RequestType, request)
+		return nil
+	}
+	err := json.Unmarshal(answer.Base64, &report)
+	if pause, isBusy := report.Pause(); isBusy {
+		r.Delay(call.Target, "start", int(pause.Milliseconds()), "")
+	} else {
+		r.Egress("test/out", "out", call.Target.ID, string(report.Value)+report.Error)
+	}
+	return err
+}
+
+func TestHealthyWorkWritesOneRowAtItsStartAndOneAtItsEnd(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		m := newSupervised(t, lab.ModuleText)
+		for round := range 2 {
+			m.Up()
+			for i := range 5 {
+				lab.PutFor(m.Lab, fmt.Sprint(round, "k", i), "r")
+				m.Expect(fmt.Sprint(round, "k", i), "1:r")
+			}
+			if err := m.Stop(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		rows := 0
+		for _, r := range m.Read("app-changelog") {
+			if r.Partition == 0 && slices.Equal(r.Key, state.DeathsKey()) {
+				rows++
+			}
+		}
+		if rows != 4 || m.Said.Has("has not ended cleanly") {
+			t.Errorf("two clean lives have written %d rows, or were taken for deaths", rows)
+		}
+	})
+}
