@@ -95,6 +95,6 @@ func (a *abandoned) hindrances() []control.Hindrance {
 	return []control.Hindrance{{
 		Kind: control.HindranceSlowCall, What: fmt.Sprintf("code of %.200s still runs after its call has failed", oldest.address), Since: &oldest.since,
 		Why:    fmt.Sprintf("nothing can stop a goroutine, and the worker has abandoned %d", len(a.all)),
-		Advice: "Let the code end with its context, and restart the worker",
+		Advice: "Let the code end with its context, and restart the worker; if a function needs so long, raise the endpoint's call time-out",
 	}}
 }

@@ -66,7 +66,8 @@ func (s *scratch) revise() (changed bool) {
 	return changed
 }
 
-var errOverdue = errors.New("the function has not returned within the time-out of its call, and still runs: pass its context to all that it waits for")
+var errOverdue = errors.New("the function has not returned within the time-out of its call, and still runs: " +
+	"pass its context to all that it waits for, or raise transport.call if it needs so long")
 
 // FailIfOverdue is dispatch.Watched's.
 func (c *Call) FailIfOverdue(now time.Time) {
