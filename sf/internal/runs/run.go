@@ -66,6 +66,8 @@ type run struct {
 	changedField func() string // see WatchStruct
 	selected     *Op           // the signal that has won the last Select, or nil
 
+	inbox *inbox // that of the address, while it gives the code a result
+
 	narrowings []narrowing // that the journal does not have yet
 
 	resume chan struct{}

@@ -17,8 +17,6 @@ type undoing struct {
 	ignoredCancels int
 	// keyPrefix begins the places of new steps.
 	keyPrefix string
-
-	inbox *inbox // that of the address, while it gives the code a result
 }
 
 type undo struct {
