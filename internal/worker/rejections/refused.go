@@ -17,9 +17,6 @@ import (
 // Its value is the reason.
 const refusedKey = workflow.RefusedHeader
 
-// KeepUnheardRefusals is KeepUntaken.
-func (h *Handler) KeepUnheardRefusals(c *calls.Call) { h.KeepUntaken(c) }
-
 // KeepUntaken makes a dead letter of each message that a workflow has not taken, unless a web client
 // waits for the refusal. A client that got 202 may never ask again. Call it BEFORE the answer is
 // applied, while the call still has its messages.
