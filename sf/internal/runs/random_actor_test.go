@@ -144,6 +144,9 @@ func (a *actor) retry(w rewind) {
 	old, kept := a.run, max(w.cut-1, 0)
 	r := &modelRun{actor: a, version: old.version, seed: old.seed, books: old.books, isSilent: w.cut > 0}
 	a.run, a.state, a.needsForce = r, wire.Running, false
+	r.kept = slices.DeleteFunc(slices.Clone(old.tasks), func(t *task) bool { return t.began >= w.cut })
+	unread := a.inbox // They return when the code has its results.
+	a.inbox = nil
 	r.start()
 	for _, t := range old.results[:kept] {
 		if t.is("cancel") {
@@ -165,6 +168,7 @@ func (a *actor) retry(w rewind) {
 			r.finish(r.tasks[t.index], t.value, nil)
 		}
 	}
+	a.inbox, r.kept = unread, nil
 	for _, t := range slices.Backward(old.results[kept:]) {
 		if t.is("receive") {
 			a.inbox = slices.Insert(a.inbox, 0, t.value)

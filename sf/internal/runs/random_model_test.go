@@ -26,6 +26,9 @@ type task struct {
 	isRefused    bool // Its Context was over, so it has not begun.
 	isRemoved    bool // It is a timeout that the code has stopped.
 
+	inTime   *task // takes the signal that came before the limit of this wait
+	isInTime bool  // It is such a task.
+
 	failures, round    int
 	pauses, wasStopped bool
 
@@ -57,7 +60,8 @@ type modelRun struct {
 	cancels                 int
 	// cancelsBeforeUndo is 0 until the code has returned an error.
 	cancelsBeforeUndo int
-	isSilent          bool // A retry gives the code the results that stay.
+	isSilent          bool    // A retry gives the code the results that stay.
+	kept              []*task // by that retry
 
 	hasEnded, hasUndoneAll bool
 	value                  string
@@ -275,7 +279,38 @@ func (c modelContext) get(h handle) (string, error) {
 	if _, err := c.await(h); err != nil {
 		return "", err
 	}
-	return h.(*task).value, h.(*task).err
+	t := taskOf(h)
+	return t.value, t.err
+}
+
+func taskOf(h handle) *task { return cmp.Or(h.(*task).inTime, h.(*task)) }
+
+func (c modelContext) wasOverBefore(t *task) bool {
+	return !t.isInTime && slices.ContainsFunc(c.run.results[:t.ended-1], func(earlier *task) bool {
+		return slices.Contains(c.timeouts, earlier) || earlier.is("cancel") && !c.isShielded && !c.undoes
+	})
+}
+
+// takeInTime gives a wait that only a limit has ended a signal of the inbox. Here all of them are in time.
+func (c modelContext) takeInTime(tasks []*task) int {
+	r := c.run
+	late := slices.IndexFunc(tasks, func(t *task) bool {
+		if t.isRefused {
+			return t.is("receive") && t.err == workflow.ErrTimeout && c.err() != workflow.ErrCancelled
+		}
+		return t.is("receive") && t.ended == 0 && c.err() == workflow.ErrTimeout
+	})
+	hasSignal := len(r.actor.inbox) > 0
+	if next := len(r.tasks); next < len(r.kept) {
+		hasSignal = r.kept[next].isInTime && r.kept[next].began == len(r.results)
+	}
+	if late < 0 || !hasSignal || slices.ContainsFunc(tasks, func(t *task) bool { return t.ended > 0 && !c.wasOverBefore(t) }) {
+		return -1
+	}
+	t := modelContext{run: r, isShielded: true, undoes: c.undoes}.begin(&task{kind: "receive", isInTime: true})
+	r.waitUntil(func() bool { return t.ended > 0 }, t)
+	tasks[late].inTime = t
+	return late
 }
 
 func (c modelContext) first(handles ...handle) (int, error) {
@@ -283,24 +318,26 @@ func (c modelContext) first(handles ...handle) (int, error) {
 	if err != nil {
 		return -1, err
 	}
-	t := handles[winner].(*task)
+	t := taskOf(handles[winner])
 	if t.isRefused {
 		return -1, t.err
 	}
-	for _, earlier := range c.run.results[:t.ended-1] {
-		if slices.Contains(c.timeouts, earlier) || earlier.is("cancel") && !c.isShielded && !c.undoes {
-			return -1, c.err()
-		}
+	if c.wasOverBefore(t) {
+		return -1, c.err()
 	}
 	return winner, nil
 }
 
 func (c modelContext) await(handles ...handle) (winner int, err error) {
 	var tasks []*task
-	for i, h := range handles {
-		if tasks = append(tasks, h.(*task)); tasks[i].isRefused {
-			return i, nil
-		}
+	for _, h := range handles {
+		tasks = append(tasks, taskOf(h))
+	}
+	if i := c.takeInTime(tasks); i >= 0 {
+		return i, nil
+	}
+	if i := slices.IndexFunc(tasks, func(t *task) bool { return t.isRefused }); i >= 0 {
+		return i, nil
 	}
 	c.run.waitUntil(func() bool {
 		for _, result := range c.run.results {
