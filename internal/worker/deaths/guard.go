@@ -181,6 +181,7 @@ func (g *Guard) step() (again time.Time) {
 	if !g.Watches() {
 		return now.Add(lifecycle.Idle)
 	}
+	g.noted = slices.DeleteFunc(g.noted, g.turnsAway) // After an abort, no commit may come for them.
 	again = g.age(now)
 	again = lifecycle.Earlier(again, g.nextTrial(now))
 	g.admit()

@@ -185,6 +185,7 @@ func (g *Guard) nextTrial(now time.Time) (again time.Time) {
 			return end
 		}
 		n.addProgram(g.Program())
+		g.excuseRunning()
 		g.Log.Warn("a message or a step may have killed a worker, and now runs alone", "address", w.Address.String(), "step", w.Step, "kills", n.Kills)
 	}
 	g.suspects, g.trial, w.Messages = g.suspects[1:], w, 1
@@ -194,7 +195,30 @@ func (g *Guard) nextTrial(now time.Time) (again time.Time) {
 
 func (n *note) hold() time.Duration { return min(n.Window, longestHold) }
 
-func (g *Guard) endTrial() { g.trial, g.quietSince = nil, time.Time{} }
+// excuseRunning keeps a death during the trial of a suspect with a kill from counting for slower
+// suspects that still run. Their windows would grow with each of its kills, until one counts as theirs.
+func (g *Guard) excuseRunning() {
+	for w := range g.open {
+		if n := w.note; n.work == w && n.isSuspect() && !w.of.hasLeft() {
+			n.Open = false
+			w.of.change()
+		}
+	}
+}
+
+// endTrial lets the work go on that has waited. That work gets notes, so it cannot kill before a commit
+// has said that the trial is over.
+func (g *Guard) endTrial() {
+	if !g.quietSince.IsZero() {
+		until := g.State.Now().Add(carefulFor)
+		for _, p := range g.partitions {
+			if p.carefulUntil.Before(until) {
+				p.carefulUntil = until
+			}
+		}
+	}
+	g.trial, g.quietSince = nil, time.Time{}
+}
 
 func (g *Guard) openNote(w *Work, n *note) {
 	n.Open, n.Lived, n.work, w.note = true, 0, w, n

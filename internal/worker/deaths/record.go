@@ -48,7 +48,7 @@ type record struct {
 // A note is about the calls of an address, or about the attempts of one step of a run.
 type note struct {
 	Messages int           `json:"messages"`         // that are not cleared yet
-	Open     bool          `json:"open,omitempty"`   // the code may be running
+	Open     bool          `json:"open,omitempty"`   // the code may be running, and a death counts for it
 	Window   time.Duration `json:"window,omitempty"` // 0: it is no suspect
 	Lived    time.Duration `json:"lived,omitempty"`  // how long it has run at least, once its window is over
 

@@ -161,6 +161,31 @@ func TestKillsFromOutsideBlameNoMessage(t *testing.T) {
 	})
 }
 
+func TestASlowCallBesideAMessageThatKillsEndsSoonAfterTheLastDeath(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		const takes = 30 * time.Second
+		m := newSupervised(t, lab.EndpointWith("onFailure: dead-letter"))
+		m.Become(func(ctx context.Context, call *lab.Call, r *lab.Reply) error {
+			if call.Target.ID == "bad" {
+				m.kill(ctx)
+			}
+			select {
+			case <-time.After(takes):
+				return lab.Echo(ctx, call, r)
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		})
+		lab.PutFor(m.Lab, "slow", "r")
+		lab.PutFor(m.Lab, "bad", "r")
+		m.Start()
+		m.supervise(takes + 15*time.Second)
+		if got := m.Outputs()["slow"]; len(got) != 1 {
+			t.Errorf("after %d deaths the slow call has put out %v", m.deaths, got)
+		}
+	})
+}
+
 func TestAMessageIsClearedWhenItReturnsAfterFourDeathsAtTheWorstMoments(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		m := newSupervised(t, lab.EndpointWith("onFailure: dead-letter"))
