@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"hash/maphash"
+	"maps"
 	"net/http"
 	"strings"
 	"sync"
@@ -18,10 +19,9 @@ type sentKeys struct {
 
 	mu       sync.Mutex
 	requests map[uint64]sentRequest // by the service and the key
-	turns    uint64
 }
 
-type sentRequest struct{ target, content, message, turn uint64 }
+type sentRequest struct{ target, content, message uint64 }
 
 // mostSentKeys bounds the memory. A mistake in the code comes again, so no key need be kept for long.
 const mostSentKeys = 10_000
@@ -52,24 +52,37 @@ func (ctx *Context) checkKey(service statefun.TypeName, r statefun.Request, body
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if ctx.turn.number == 0 {
-		s.turns++
-		ctx.turn.number = s.turns
+	earlier, isOfTurn := ctx.turn.keys[at]
+	isKnown := isOfTurn
+	if !isOfTurn {
+		earlier, isKnown = s.requests[at]
 	}
-	now.turn = ctx.turn.number
-	earlier, isKnown := s.requests[at]
-	isRepeatedCall := earlier.message == now.message && earlier.turn != now.turn // The earlier call has had no effect.
+	isRepeatedCall := !isOfTurn && earlier.message == now.message // The earlier call has had no effect.
 	const advice = " with the Key of another request, so the service may ignore it: give each request its own Key, or none"
 	switch {
 	case !isKnown || isRepeatedCall || earlier.target == now.target && earlier.content == now.content:
-	case earlier.target != now.target || earlier.turn == now.turn && ctx.turn.function.batchOf == nil:
+	case earlier.target != now.target || isOfTurn && ctx.turn.function.batchOf == nil:
 		_ = ctx.failAtMistake(fmt.Sprintf("sends a request to %s%s. The Key is %.100q", service, advice, r.Key))
-		return // The earlier request stays, so that the repeated call fails too.
 	default:
 		ctx.warnOfMistake("has sent a request to "+string(service)+advice, "key", r.Key)
 	}
+	if ctx.turn.keys == nil {
+		ctx.turn.keys = map[uint64]sentRequest{}
+	}
+	ctx.turn.keys[at] = now
+}
+
+// keepKeys follows a handler that has returned no error. The requests of a call that fails never leave,
+// so their keys stay free, as for the message that corrects an invalid one.
+func (t *turn) keepKeys() {
+	if t.keys == nil || t.hasFailed.Load() {
+		return
+	}
+	s := t.function.sentKeys
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if len(s.requests) >= mostSentKeys {
 		clear(s.requests)
 	}
-	s.requests[at] = now
+	maps.Copy(s.requests, t.keys)
 }

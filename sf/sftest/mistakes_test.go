@@ -114,6 +114,28 @@ func TestMistakesThatLoseWorkFailEachAttemptOfTheCall(t *testing.T) {
 	}
 }
 
+// A Treasurer finds out that an account is wrong only after it has asked for the charge.
+type Treasurer struct {
+	Charge sf.Request[Order] `service:"bank" answer:"false"`
+}
+
+func (t *Treasurer) Pay(ctx *sf.Context, order Order) error {
+	t.Charge.SendWith(ctx, order, sf.RequestOptions{Key: "payment-1", Path: "accounts/" + ctx.ID()})
+	if ctx.ID() == "typo" {
+		return sf.Invalid("there is no such account")
+	}
+	return nil
+}
+
+func TestTheKeyOfARequestThatNeverLeftStaysFree(t *testing.T) {
+	k := sftest.New(t, sf.New("shop", sf.Service{Name: "bank", URL: "${BANK_URL}"}, sf.Func("treasurer", Treasurer{}, sf.Web[Order]{})))
+	k.Post("treasurer", "typo", Order{})
+	k.Post("treasurer", "ada", Order{})
+	if requests := k.Requests("bank"); len(requests) != 1 {
+		t.Errorf("the bank has got %d requests, want that of the corrected message", len(requests))
+	}
+}
+
 func TestAHeaderThatAWorkerWouldDropFailsTheTest(t *testing.T) {
 	failures := failuresOf(clerkThat(nil), func(k *sftest.Kit) { k.Post("clerk", "ada", Order{}, sf.Header{Key: "X-User"}) })
 	if len(failures) != 1 || !strings.Contains(failures[0], "X-User would not reach shop/clerk") {
