@@ -1,5 +1,6 @@
 """A receive or a sleep whose await was forgotten fails the call."""
 
+from contextlib import suppress
 from datetime import timedelta
 
 import pytest
@@ -35,6 +36,12 @@ async def in_a_condition(wf):
 
 async def from_a_helper(wf):
     pause(wf)
+
+
+async def within_a_try(wf):
+    with suppress(Exception):
+        wf.sleep(DAY)
+    await wf.sleep(DAY)
 
 
 async def from_an_async_helper(wf):
@@ -79,6 +86,7 @@ def play(code):
         (in_a_condition, "sleep"),
         (from_a_helper, "sleep"),
         (from_an_async_helper, "receive"),
+        (within_a_try, "sleep"),
     ],
 )
 def test_a_discarded_wait_fails_the_call_with_its_line(code, method):

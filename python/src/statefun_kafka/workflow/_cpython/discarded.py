@@ -12,6 +12,7 @@ from typing import Literal
 
 from ..._app.walk import loads
 from ..._codec.invalid import PACKAGE, package_of
+from .frames import enter
 
 _WITHOUT_EFFECT = ("EXTENDED_ARG", "NOP", "NOT_TAKEN", "END_SEND")
 _CALLING = frozenset(("map", "starmap"))  # These have no frame, and may keep the step, as in timers.extend(map(wf.sleep, delays)).
@@ -25,8 +26,16 @@ def refuse_discarded(method: str) -> None:
             return
         if use == "discarded":
             place = f"{frame.f_code.co_filename}:{frame.f_lineno}"
-            raise TypeError(f"{place}: wf.{method}(…) is never awaited, so the workflow would go on at once: write await wf.{method}(…)")
+            text = f"{place}: wf.{method}(…) is never awaited, so the workflow would go on at once: write await wf.{method}(…)"
+            raise _uncatchable(TypeError(text), frame)
         frame = frame.f_back
+
+
+def _uncatchable(error: TypeError, frame: FrameType) -> BaseException:
+    """A replay does not raise the error, so a run that had caught it would fit no code."""
+    while frame.f_back and frame.f_code is not enter.__code__:
+        frame = frame.f_back
+    return frame.f_locals["abort"](error) if frame.f_code is enter.__code__ else error
 
 
 @lru_cache(maxsize=1024)
