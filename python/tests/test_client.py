@@ -1,5 +1,6 @@
 """What the client concludes from each answer, without a network or a clock. test/python/client_on_worker.py has the real worker."""
 
+import asyncio
 import inspect
 import json
 import pickle
@@ -324,3 +325,15 @@ def test_a_start_that_may_wait_for_its_version_says_so(lab):
     run = Operations(own, Workers("http://a", None), None, 30).workflow(claim, "c")
     with pytest.raises(Pending, match="no server has version=2 yet"):
         lab.play(run.start(Place(), None), COMMITTED)
+
+
+def test_only_a_cancel_that_says_so_can_cut_a_compensation_short(lab, monkeypatch):
+    async def play(_, plan):
+        return lab.play(plan, answer(200))
+
+    monkeypatch.setattr(client._blocking, "run", lambda _, plan: lab.play(plan, answer(200)))
+    monkeypatch.setattr(client._async, "run_async", play)
+    for options in ({}, {"again": True}):
+        client.Client(app, "http://a").workflow(order, "o").cancel(**options)
+        asyncio.run(client.AsyncClient(app, "http://a").workflow(order, "o").cancel(**options))
+    assert [json.loads(each.content).get("number") for each in lab.requests] == [1, 1, None, None]

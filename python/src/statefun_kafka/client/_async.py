@@ -121,10 +121,10 @@ class AsyncWorkflowHandle(Generic[S, R, G]):
         """Where the run stands. The state is "unknown" if there is no run."""
         return await run_async(self._pools, self._operations.status())
 
-    async def cancel(self, *, key: Id | None = None, again: bool = True) -> None:
+    async def cancel(self, *, key: Id | None = None, again: bool = False) -> None:
         """Returns when the run has got the Cancel. It may still be undoing its steps then.
 
-        A further Cancel ends a sleep or a receive of that compensation. With again=False, a run that has had a Cancel gets no other.
+        A repeat changes nothing. With again=True, the run gets one more Cancel, which ends a sleep or a receive of that compensation.
         """
         await run_async(self._pools, self._operations.cancel(key, again))
 

@@ -135,7 +135,7 @@ class RunOperations:
         self._check(signal, "signal", self._definition.signals)
         yield from self._ask(signal, Purpose.OTHER if before_start else Purpose.SIGNAL, _key(key), self._client.deadline(), None)
 
-    def cancel(self, key: Id | None, again: bool = True) -> Plan[None]:
+    def cancel(self, key: Id | None, again: bool) -> Plan[None]:
         if not again and key is None and self._definition.queue:
             raise TypeError(f"{self._definition.name} has queue=True, so a repeat could cancel the next run: give cancel a key=")
         exchange = self._client.message(self._definition.name, self.id, Cancel(), Purpose.OTHER.value, _key(key), self._client.deadline())
