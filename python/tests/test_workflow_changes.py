@@ -298,3 +298,30 @@ def test_check_needs_all_pages_and_takes_them_in_any_order():
         assert checked(app, lines) == [("order", 1, "receive Ok")]
     for state in (b'"journal"', b'"journal_1"'):
         assert checked(app, [each for each in lines if state not in each])[0][0] is None
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_new_field_beside_an_edited_prompt_stops_no_run_but_another_amount_does(kind):
+    def app_with(prompt, **defaults):
+        app, order = sf.App("t"), order_class(kind, **defaults)
+
+        @app.step
+        def ask(about: order, prompt: str) -> None:
+            pass
+
+        @app.workflow("w", signals=[Ok])
+        async def code(wf: Workflow, _: Go) -> None:
+            await wf.run(ask, order(), prompt * 300)
+            await wf.receive(Ok)
+            wf.publish("out", "done")
+
+        return app
+
+    kit = TestKit(app_with("a", cents=5))
+    kit.send("t/w", "x", Go())
+    kit.deploy(app_with("b", cents=6, tip=5))
+    with pytest.raises(Misfit, match="gets other arguments"):
+        kit.send("t/w", "x", Ok())
+    kit.deploy(app_with("b", cents=5, tip=0))
+    kit.send("t/w", "x", Ok())
+    assert len(kit.published("out")) == 1

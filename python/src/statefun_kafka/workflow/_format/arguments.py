@@ -10,7 +10,7 @@ import msgspec
 from ..._app.steps import Declaration
 from ..._codec.kept import without_fields
 from ..._codec.write import to_json
-from .checksums import argument_checksum, fields_at_default
+from .checksums import argument_checksum, fields_at_default, own_fields_at_default
 from .journal import Entry, digest
 
 _MOST_GUESSES = 128  # of which fields are new, for one step
@@ -49,7 +49,7 @@ class Comparison:
         self.now.add((step, now))
         if written and step.has_fields and self._has_only_grown(step, values, written, entry.arguments):
             return Difference.NEW_FIELDS
-        return Difference.LARGE_VALUES if argument_checksum(values) == entry.argument_checksum else Difference.SMALL_VALUES
+        return Difference.LARGE_VALUES if _has_small_values(values, entry.argument_checksum) else Difference.SMALL_VALUES
 
     def _has_only_grown(self, step: Declaration, values: tuple[Any, ...], written: bytes, sent: str) -> bool:
         """The journal does not say which fields a class had, so this tries the arguments without some of them."""
@@ -61,6 +61,16 @@ class Comparison:
                 return True
             self._budget = max(0, self._budget - len(written))
         return False
+
+
+def _has_small_values(values: tuple[Any, ...], checksum: int) -> bool:
+    """A new field may come together with an edited prompt, so the checksum too is tried without some fields.
+
+    Those are only the last of one class. The checksum has no names, so a new field could otherwise hide a changed default.
+    """
+    fields = own_fields_at_default(values)
+    guesses = ([each for each in fields[start:] if each[0] is cls] for start, (cls, _) in enumerate(fields))
+    return any(argument_checksum(values, new) == checksum for new in chain([[]], guesses))
 
 
 def _guesses(fields: list[str]) -> Iterator[Collection[str]]:

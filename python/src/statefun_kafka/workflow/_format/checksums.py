@@ -41,16 +41,23 @@ _NUMBERS = frozenset((int, bool, float, Decimal, UUID))
 _ADDED_FIELDS = ((Retry, "accept_key_change"),)
 
 
-def argument_checksum(arguments: Iterable[Any]) -> int:
-    """A checksum of the small arguments, and of the small fields of the others. Its cost does not grow with a conversation."""
+def argument_checksum(arguments: Iterable[Any], new: Container[tuple[type, str]] = ()) -> int:
+    """A checksum of the small arguments, and of the small fields of the others. Its cost does not grow with a conversation.
+
+    New has the fields that are left out, each with its class.
+    """
     parts = []
     for each in arguments:
         if part := _text(each):
             parts.append(part)
         elif names := getattr(each, "__struct_fields__", None) or getattr(each, "__dataclass_fields__", None):
-            parts += [_text(getattr(each, name, None)) for name in names]
-        elif len(fields := each if type(each) is dict else getattr(each, "__dict__", {})) <= _MOST_FIELDS:
-            parts += sorted(map(_text, fields.values()))
+            parts += [_text(getattr(each, name, None)) for name in names if not new or (type(each), name) not in new]
+        else:
+            fields = each if type(each) is dict else getattr(each, "__dict__", {})
+            if new:
+                fields = {name: value for name, value in fields.items() if (type(each), name) not in new}
+            if len(fields) <= _MOST_FIELDS:
+                parts += sorted(map(_text, fields.values()))
     return crc32(" ".join(parts).encode(errors="replace"))
 
 
@@ -90,6 +97,16 @@ def fields_at_default(value: Any) -> list[str]:
     """The keys, in the kept form, of the fields that have their default in all objects within a value."""
     (walk := _DefaultsWalk()).form(value)
     return [key for key, is_default in walk.fields.items() if is_default]
+
+
+def own_fields_at_default(arguments: Iterable[Any]) -> list[tuple[type, str]]:
+    """The fields of the arguments themselves that have their default, each with its class."""
+    found: dict[tuple[type, str], bool] = {}
+    for each in arguments:
+        for field in known.marks.values() if (known := _class_of(each.__class__)) else ():
+            place = type(each), field.name
+            found[place] = found.get(place, True) and _may_be_default(field, getattr(each, field.name, None))
+    return [place for place, is_default in found.items() if is_default]
 
 
 def _marks(classes: Iterable[_Class]) -> list[int]:
