@@ -150,6 +150,31 @@ def test_a_model_may_state_the_unit_of_its_times():
     assert Reader(Person).read(b'{"born":5097600000}').born.date() == date(1970, 3, 1)
 
 
+@pytest.mark.parametrize(
+    ("value", "write", "other"),
+    [
+        (datetime(2026, 1, 1, tzinfo=UTC), lambda at: int(at.timestamp()), 1767225600000),
+        (datetime(2026, 1, 1, tzinfo=UTC), lambda at: int(at.timestamp()) * 1000, 1767225600),
+        (datetime(2026, 1, 1, tzinfo=UTC), lambda at: at.isoformat(), 1767225600),
+        (timedelta(seconds=1.5), lambda at: at.total_seconds(), "1.5"),
+    ],
+)
+def test_a_model_reads_only_the_numbers_that_it_writes_for_its_times(value, write, other):
+    class Reminder(pytest.importorskip("pydantic").BaseModel):
+        id: int
+        at: type(value) | None
+
+        @pydantic.field_serializer("at")
+        def as_number(self, at):
+            return write(at)
+
+    reader, sent = Reader(Reminder), Reminder(id=1, at=value)
+    for _ in range(3):
+        assert reader.read(sent.model_dump_json().encode()) == sent
+        with pytest.raises(ValueError, match="unit is not known"):
+            reader.read(json.dumps({"id": 1, "at": other}).encode())
+
+
 def test_the_kit_takes_an_object_in_the_place_of_a_schema():
     row = dataclass_of("Row", day=date)(date(2026, 3, 1))
     assert received(type(row), [({"id": 1}, row)]) == [row]
@@ -216,6 +241,14 @@ def test_a_flat_row_is_no_deletion_and_a_change_is_no_empty_row(make):
             with pytest.raises(ValueError, match=r"takes no key of it.*flat-rows"):
                 read(wrong)
             assert "Oslo" in repr(read(right))
+
+
+@both
+def test_a_deletion_without_its_nulls_is_a_change(make):
+    row, deletion = make("Row", city=str | None), b'{"op":"d","before":{"city":"Oslo"}}'
+    assert of_topic(Reader(make("Change", after=row | None)), [], by_keys=False)(deletion).after is None
+    with pytest.raises(ValueError, match="takes no key of it"):
+        of_topic(Reader(row), [], by_keys=False)(deletion)
 
 
 @both

@@ -79,7 +79,7 @@ class Shapes:
         self.records: dict[tuple[Any, Mode], Record] = {}
         self._on_new_key = on_new_key
         self._open: list[Any] = []  # names of types that are being looked at, within the innermost class
-        self._owner: Any = object  # the class whose fields are being looked at
+        self._field: tuple[Any, str] = (object, "")  # the class and the field that are being looked at
 
     def of(self, annotation: Any, mode: Mode) -> Shape:
         """The Shape of an annotation. A TypeError says that no JSON can be read into it."""
@@ -125,8 +125,8 @@ class Shapes:
         rule = _rule(cls, arguments, mode)
         if rule is None:
             return Shape(annotation, mode)
-        if cls in TIMES and mode is not Mode.VALIDATOR and json_fields.settings(self._owner).keys().isdisjoint(UNIT_SETTINGS):
-            return Time(annotation, mode, cls, rule)
+        if cls in TIMES and mode is not Mode.VALIDATOR and json_fields.settings(self._field[0]).keys().isdisjoint(UNIT_SETTINGS):
+            return Time(annotation, mode, cls, rule, self._field)
         return Scalar(annotation, mode, cls, rule._replace(respell=_unchanged, labels=()) if mode is Mode.VALIDATOR else rule)
 
     def _root(self, annotation: Any, cls: Any, mode: Mode) -> Shape:
@@ -150,13 +150,13 @@ class Shapes:
                 raise
             return Shape(annotation, mode)  # pydantic also finds names that are local to where a model is declared
         record = self.records[annotation, mode] = Record(annotation, mode, inner, self._on_new_key)
-        outer, self._open = (self._open, self._owner), []
+        outer, self._open = (self._open, self._field), []
         try:
             for field in fields:
-                self._owner = cls
+                self._field = cls, field.attribute
                 record.add(field, self.of(field.annotation, inner))
         finally:
-            self._open, self._owner = outer
+            self._open, self._field = outer
         return record
 
     def _choice(self, annotation: Any, members: tuple[Any, ...], marks: list[Any], mode: Mode) -> Choice:

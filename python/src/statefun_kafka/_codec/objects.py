@@ -153,7 +153,8 @@ class Record(Shape):
         Or whether it is a change for the class of a row. Any other such object may rightly have only keys that the program ignores.
         """
         is_change = "after" in self._exact and any(isinstance(each, Record) for each in self._exact["after"][1].within())
-        return (is_change or ("op" in keys and "after" in keys)) and self._fills_nothing(keys)
+        has_change = "op" in keys and ("after" in keys or "before" in keys)  # Without its nulls, a deletion has no after.
+        return is_change != has_change and self._fills_nothing(keys)
 
     def _needs_warning(self, keys: Iterable[str]) -> bool:
         return not self._has_warned and self._fills_nothing(keys)
