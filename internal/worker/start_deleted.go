@@ -23,7 +23,11 @@ func (a *application) createTopics(ctx context.Context, plan *topics.Plan, clust
 			plan.FolderWithState = a.StateDir
 		}
 	}
+	hadRetention := plan.HasUnchosenRetention()
 	err := plan.Create(ctx, a.admin)
+	if hadRetention && !plan.HasUnchosenRetention() {
+		a.log.Info(topics.RetentionLifted, "topic", plan.DeadLetterName())
+	}
 	if errors.Is(err, topics.ErrLost) {
 		return folderError{err}
 	}

@@ -1,6 +1,7 @@
 package topics_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -18,11 +19,12 @@ func TestDeadLettersExpireOnlyByTheChoiceOfOperatorOrCluster(t *testing.T) {
 		before, after string
 		refusal       *kerr.Error
 		isStopped     bool
+		told          string // by the warnings afterwards
 	}{
-		"unchosen":          {before: twoWeeks, after: "-1"},
+		"unchosen":          {before: twoWeeks, after: "-1", told: "to keep that limit"},
 		"chosen":            {before: oneDay, after: oneDay},
 		"without the right": {before: twoWeeks, after: twoWeeks, refusal: kerr.TopicAuthorizationFailed, isStopped: true},
-		"capped":            {before: twoWeeks, after: twoWeeks, refusal: kerr.PolicyViolation},
+		"capped":            {before: twoWeeks, after: twoWeeks, refusal: kerr.PolicyViolation, told: "the cluster refuses"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
@@ -36,7 +38,14 @@ func TestDeadLettersExpireOnlyByTheChoiceOfOperatorOrCluster(t *testing.T) {
 						return resp, nil, true
 					})
 				}
-				err := plan(t, b, app("names"), topics.Options{}).Create(wait.Context(t), b.cl)
+				p := plan(t, b, app("names"), topics.Options{})
+				if isForetold := strings.Contains(fmt.Sprint(p.Concessions), "lacks AlterConfigs"); isForetold != (c.before == twoWeeks) {
+					t.Errorf("before the start, the concessions are %v", p.Concessions)
+				}
+				err := p.Create(wait.Context(t), b.cl)
+				if said := fmt.Sprint(p.Warnings, p.Concessions); !strings.Contains(said, c.told) || strings.Contains(said, "lacks AlterConfigs") {
+					t.Errorf("after the start, the plan says %s", said)
+				}
 				if (err != nil) != c.isStopped || err != nil && !strings.Contains(err.Error(), "app-dead-letter --add-config retention.ms=-1") {
 					t.Errorf("Create returns %v", err)
 				}

@@ -72,6 +72,9 @@ func (p *Plan) lay(c *cluster) error {
 	p.Tombstones = &TombstoneHistory{}
 	p.Tombstones.Note(planned.Configs)
 	p.TombstoneRetention = p.Tombstones.Latest()
+	if p.HasUnchosenRetention() {
+		p.Concessions = append(p.Concessions, p.expiry())
+	}
 	p.Warnings = p.warnings(c)
 	if len(problems) == 0 {
 		return nil
