@@ -10,6 +10,18 @@ import (
 	"github.com/statefun-kafka/statefun-kafka/test/harness/memnet"
 )
 
+func TestAServerThatRefusesTheWorkersIsBroken(t *testing.T) {
+	server := memnet.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) }))
+	defer server.Close()
+	m := &module.Module{Endpoints: []module.Endpoint{{
+		Functions: module.Pattern{Namespace: "shop", Name: "*"}, URLPathTemplate: server.URL, Wiring: "w1", Transport: module.DefaultTransport(module.TransportAsync),
+	}}}
+	got := moduleFitsCode(&Facts{Code: compareCode(t.Context(), Settings{Module: m, Endpoints: true, Dial: memnet.Dial})})
+	if len(got) != 1 || got[0].status != Broken || !strings.Contains(fmt.Sprint(got), "--function-token-file") {
+		t.Errorf("%+v", got)
+	}
+}
+
 func TestATokenIsFetchedForEachLogin(t *testing.T) {
 	server := memnet.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, secret, _ := r.BasicAuth(); secret != "right" {
