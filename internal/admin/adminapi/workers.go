@@ -54,6 +54,9 @@ func standbyTroubles(a *control.Application, workers int) []Trouble {
 	}}
 }
 
+// AdviceSameModule is for workers of one version whose modules differ.
+const AdviceSameModule = "Give all workers the same module files, then run statefun-kafka reload"
+
 // differingModules tells of workers that run another module than the first one. Their checksums do not show that, because each worker may have
 // addresses and files of its own. What only their environments make different is meant so, and no reload would change it.
 func (s *Server) differingModules(ctx context.Context, modules []control.Module) (troubles []Trouble) {
@@ -76,9 +79,14 @@ func (s *Server) differingModules(ctx context.Context, modules []control.Module)
 		other := &parts[i+1]
 		if keys := differences(first.list, other.list); len(keys) > 0 {
 			why := "they differ in " + strings.Join(keys[:min(len(keys), 5)], ", ")
+			advice := AdviceSameModule
+			if first.list.Version != other.list.Version {
+				advice = "Finish the upgrade, because their versions may have other defaults. If that does not end it, " +
+					"give all workers the same module files, then run statefun-kafka reload"
+			}
 			troubles = append(troubles, Trouble{
 				Kind: TroubleModulesDiffer, What: fmt.Sprintf("the workers %s and %s run different modules", first.worker, other.worker),
-				Why: why, Advice: "Give all workers the same module files, then run statefun-kafka reload",
+				Why: why, Advice: advice,
 			})
 		}
 	}

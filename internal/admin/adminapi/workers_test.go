@@ -76,6 +76,7 @@ func TestTheStatusNamesTheKeysInWhichModulesDiffer(t *testing.T) {
 			var found adminapi.Status
 			ask(t, http.MethodGet, serve(t, owner, adminapi.Config{Worker: withModule{owner, printedModule}}, access.Config{})+"/status", "").into(t, &found)
 			named := len(found.Troubles) == 1 && found.Troubles[0].Kind == adminapi.TroubleModulesDiffer && found.Troubles[0].Why == "they differ in "+c.want
+			named = named && strings.HasPrefix(found.Troubles[0].Advice, "Finish the upgrade") == (c.version != "")
 			if found.Healthy != (c.want == "") || !found.Healthy && !named {
 				t.Errorf("%q for %q: %+v, want %q", c.to, c.from, found.Troubles, c.want)
 			}

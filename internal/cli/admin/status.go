@@ -157,7 +157,9 @@ func (s *session) nextStep(t *adminapi.Trouble) string {
 	case adminapi.TroubleGivenUp:
 		return s.nextCommand("dead-letters", "--from", "1h")
 	case adminapi.TroubleModulesDiffer:
-		return "give all workers the same module files, then " + s.nextCommand("reload")
+		if t.Advice == adminapi.AdviceSameModule {
+			return "give all workers the same module files, then " + s.nextCommand("reload")
+		}
 	case adminapi.TroubleModuleRefused:
 		return "restart the workers if the change needs that. Otherwise correct the module files, then " + s.nextCommand("reload")
 	}
