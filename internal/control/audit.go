@@ -47,6 +47,7 @@ type AuditQuery struct {
 	After    *int64            // the Next of the page before; nil: from the newest
 	Limit    int
 	Until    time.Time // when to stop looking and return what was found
+	Settled  bool      // wait for open transactions, which hide the changes behind them
 }
 
 // AuditPage is a part of a list of changes.

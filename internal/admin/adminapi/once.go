@@ -127,7 +127,7 @@ func sentBefore(ctx context.Context, audit control.Audit, form string) (*control
 	}
 	ctx, cancel := context.WithTimeout(ctx, readBackTime)
 	defer cancel()
-	q := control.AuditQuery{From: time.Unix(shown, 0).Add(-clockMargin), Function: addressOf(ctx).Type, Limit: addressPage}
+	q := control.AuditQuery{From: time.Unix(shown, 0).Add(-clockMargin), Function: addressOf(ctx).Type, Limit: addressPage, Settled: true}
 	for {
 		q.Until = time.Now().Add(searchTime)
 		page, err := audit.Audit(ctx, q)
@@ -142,6 +142,6 @@ func sentBefore(ctx context.Context, audit control.Audit, form string) (*control
 		if page.Next == nil {
 			return nil, nil
 		}
-		q.After = page.Next
+		q.After, q.Settled = page.Next, false
 	}
 }
