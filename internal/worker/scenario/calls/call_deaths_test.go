@@ -242,7 +242,7 @@ func TestAStepThatKillsItsWorkerFails(t *testing.T) {
 func runOfOneStep(_ context.Context, call *lab.Call, r *lab.Reply) error {
 	var answer struct{ Base64 []byte }
 	var report steps.Report
-	if json.Unmarshal(call.Arguments[0], &answer) != nil {
+	if isAnswer := json.Unmarshal(call.Arguments[0], &answer) == nil; !isAnswer {
 		request := fmt.Sprintf(`{"json":{"step":"work","key":%q},"tag":1}`, call.Target.ID)
 		r.Value(protocol.TypeName{Namespace: "test", Name: "step.work"}, httpout.RequestType, request)
 		return nil

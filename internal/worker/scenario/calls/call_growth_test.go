@@ -31,10 +31,12 @@ func TestCallsWithLargeStatesWaitForMemoryWhileOthersGoOn(t *testing.T) {
 			return lab.Echo(ctx, call, r)
 		})
 		l.Up()
-		for _, message := range []string{"fill", "ask"} {
-			l.Until("all is committed", func() bool { return message == "fill" || l.GroupOffset("in", 0) == ids })
-			l.PutMany("in", 0, ids, func(i int) (string, string) { return fmt.Sprint("k", i), message })
-		}
+		l.PutMany("in", 0, ids, func(i int) (string, string) { return fmt.Sprint("k", i), "fill" })
+		l.Until("all is committed", func() bool { return l.GroupOffset("in", 0) == ids })
+		// The store gets a transaction after Kafka. It has the states when a later one has committed.
+		l.Put("in", 0, "later", "r0")
+		l.Expect("later", "1:r0")
+		l.PutMany("in", 0, ids, func(i int) (string, string) { return fmt.Sprint("k", i), "ask" })
 		l.Until("the budget is used", func() bool { return g.Held() >= fitting })
 		l.Put("in", 0, "small", "r0")
 		l.Expect("small", "1:r0")
