@@ -34,6 +34,7 @@ func TestEachPlaceThatWritesRowsHasItsKind(t *testing.T) {
 		"task/schedule.go":           {RowSchedule},
 		"task/web/requests.go":       {RowWebOpen},
 		"worker/deadletter/treat.go": {RowLetterMark},
+		"worker/deaths/record.go":    {RowBarrier},
 		"worker/operate/change.go":   {RowState},
 		"worker/operate/import.go":   {RowState},
 		"worker/outbox/partition.go": {RowOutbox},
