@@ -113,7 +113,12 @@ func TestOnCall(t *testing.T) {
 	b.lacks("the price list is missing")
 	b.lacks("Retry now")
 	wall.shows("All is well")
+	freezeAndReplace(t, w, wall, b)
+}
 
+// freezeAndReplace expects that the open pages tell of a worker that does not answer, and then recover.
+func freezeAndReplace(t *testing.T, w *worker, wall, b *browser) {
+	t.Helper()
 	wall.expect("Failed to load resource")
 	b.expect("Failed to load resource")
 	if err := w.process.Signal(syscall.SIGSTOP); err != nil { // Its connections stay open.
