@@ -28,11 +28,11 @@ func TestTooFewReplicasInSync(t *testing.T) {
 	reason := []string{"topic " + s.app.id, "of 3 replicas in sync, min.insync.replicas wants 2"}
 	line := w.awaitLine(t, append(reason, `"level":"WARN"`)...)
 	t.Logf("after %v: %s", time.Since(began).Round(time.Millisecond), line)
-	status, body := w.Get("/readyz")
-	t.Logf("/readyz: %d %s", status, body)
-	if status != 503 || !strings.Contains(body, reason[0]) || !strings.Contains(body, reason[1]) {
-		t.Errorf("/readyz does not say why: %d %s", status, body)
-	}
+	// If the group's coordinator was one of the two, /readyz names that until the take-over has found the reason again.
+	wait.Until(t, "/readyz to say why", func() bool {
+		status, body := w.Get("/readyz")
+		return status == 503 && strings.Contains(body, reason[0]) && strings.Contains(body, reason[1])
+	})
 	second := *s.app // a worker that starts meanwhile waits, and says what for
 	second.folder, second.worker = filepath.Join(t.TempDir(), "state"), "worker-2"
 	late := second.start()
