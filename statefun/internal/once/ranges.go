@@ -123,7 +123,8 @@ func (b *Batch) refuseNamesake(ctx context.Context, s session) error {
 	for _, writer := range writers {
 		space := strings.LastIndexByte(writer, ' ')
 		other, topic := writer[:space], topicOf(writer[space+1:])
-		if path.Base(other) == path.Base(b.Function) && topic == topicOf(b.Topic) {
+		// Another partition of the function itself may have committed since the first query.
+		if other != b.Function && path.Base(other) == path.Base(b.Function) && topic == topicOf(b.Topic) {
 			return fmt.Errorf("Once could write %[1]s twice, because %[2]s has written it: see docs/reference/once.md#a-renamed-application. "+
 				"If %[3]s is the same sink, run UPDATE statefun_written SET function_name = '%[3]s' WHERE function_name = '%[2]s'; "+
 				"if it fills other tables, run INSERT INTO statefun_written VALUES ('%[3]s', '', '%[4]s', -1, -1, 0, 0)",

@@ -390,7 +390,8 @@ def _refuse_namesake(run: _Run, function: str, origin: Origin) -> None:
         return
     topic, short = _topic_of(origin.source), function.rpartition("/")[2]
     for other, name in run([(_HAVE_WRITTEN, (origin.topic_id,))])[0]:
-        if other.rpartition("/")[2] == short and _topic_of(name) == topic:
+        # Another partition of the function itself may have committed since the first query.
+        if other != function and other.rpartition("/")[2] == short and _topic_of(name) == topic:
             raise RuntimeError(
                 f"once could write {topic} twice, because {other} has written it: see docs/reference/once.md#a-renamed-application. "
                 f"If {function} is the same sink, run UPDATE statefun_written SET function_name = '{function}' "
