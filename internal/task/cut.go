@@ -29,12 +29,23 @@ func (t *Task) Cut(transaction string, now time.Time) Cut {
 			t.putProgress(s, transaction, now)
 		}
 	}
-	if n, _ := t.Rows.Collected(); n == 0 && len(t.sources) > 0 {
+	if t.hasNothingToCut() && len(t.sources) > 0 {
 		// Whoever takes the partition over finds an open transaction by its rows, so there is always one.
 		t.putProgress(t.sources[0], transaction, now)
 	}
 	t.States.Cut()
 	return Cut{Rows: t.Rows.Cut()}
+}
+
+// hasNothingToCut does not count the row of deaths, which is alone in the last transaction of a stop.
+// Without a progress row of that transaction, recover could not prove that a state folder is current.
+func (t *Task) hasNothingToCut() bool {
+	n, _ := t.Rows.Collected()
+	if n == 1 {
+		_, isOfDeaths := t.Rows.Uncommitted(state.DeathsKey())
+		return isOfDeaths
+	}
+	return n == 0
 }
 
 func (t *Task) putProgress(s *Source, transaction string, now time.Time) {
