@@ -20,7 +20,7 @@ class Order:
     n: int
 
 
-@app.batch(topic="orders", size=200, name="store-python")
+@app.batch("store-python", topic="orders", size=200)
 def store(ctx: sf.Context, records: list[sf.Record[Order]]) -> None:
     for r in records:
         ctx.publish("python", str(r.value.n))
