@@ -120,7 +120,10 @@ func functionOf(h handle) statefun.Function {
 }
 
 // A place stands for a record whose value is its offset, and 100 for each epoch.
-type place struct{ offset, gap, epoch int64 }
+type place struct {
+	offset, gap, epoch int64
+	partition          int32 // counted from 7
+}
 
 func request(places ...place) *http.Request { return requestFrom("source", "id", nil, places...) }
 
@@ -135,7 +138,8 @@ func requestThrough(ingresses int, name, topicID string, states []protocol.State
 	}
 	var invocations [][]byte
 	for _, p := range places {
-		argument, _ := statefuntest.Forwarded(statefun.Int64.Of(p.offset+100*p.epoch), statefun.Origin{Topic: "in", Partition: 7, Offset: p.offset}).WithHeaders(
+		origin := statefun.Origin{Topic: "in", Partition: 7 + p.partition, Offset: p.offset}
+		argument, _ := statefuntest.Forwarded(statefun.Int64.Of(p.offset+100*p.epoch), origin).WithHeaders(
 			header(protocol.SourceKey, name), header(protocol.TopicIDKey, topicID), header(protocol.LeaderEpochKey, p.epoch), header(protocol.GapKey, p.gap),
 		).AppendBinary(nil)
 		var count []protocol.KafkaHeader

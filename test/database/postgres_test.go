@@ -14,7 +14,7 @@ func TestOnceOnPostgres(t *testing.T) {
 	server := debian.RunPostgres(t)
 	for _, driver := range []string{"pgx", "postgres"} {
 		for name, test := range map[string]func(lab){
-			"settings": settings, "rights": rights,
+			"settings": settings, "rights": rights, "serializable": serializable,
 			"holder of the new table": func(l lab) { namesTheHolder(l, "", "50ms") },
 			"holder of a new lock":    func(l lab) { namesTheHolder(l, "other", "50ms") },
 			"holder of an old lock":   func(l lab) { namesTheHolder(l, "in", "0") },
@@ -62,6 +62,21 @@ func settings(l lab) {
 		}
 		l.finds(both, outside)
 	}
+}
+
+// serializable lets a second partition write and commit while the first has its transaction open.
+func serializable(l lab) {
+	second := l.other()
+	second.db.SetMaxOpenConns(1)
+	for partition, each := range []lab{l, second} {
+		each.exec("SET default_transaction_isolation = 'serializable'")
+		each.call(each.store, request(place{partition: int32(partition)}), 200)
+	}
+	l.call(l.careless(func(tx statefun.Tx, fresh numbers) error {
+		second.call(second.store, request(place{offset: 1, partition: 1}), 200)
+		return insertNumbers(tx, fresh)
+	}), request(place{offset: 1}), 200)
+	l.has("0 0 1 1")
 }
 
 func rights(l lab) {

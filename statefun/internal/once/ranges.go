@@ -20,11 +20,14 @@ const (
 	hasWritten = "SELECT topic FROM statefun_written WHERE function_name = $1 AND topic_id = $2 AND stop_offset >= 0 LIMIT 1"
 	// No topic has a space.
 	haveWritten = "SELECT DISTINCT function_name || ' ' || topic FROM statefun_written WHERE topic_id = $1 AND stop_offset > 0 ORDER BY 1"
-	// This takes one step in the index for each name. DISTINCT would read all ranges of the function.
-	topicNames = `WITH RECURSIVE names (name) AS (
-    SELECT min(topic) FROM statefun_written WHERE function_name = $1
-    UNION ALL SELECT (SELECT min(topic) FROM statefun_written WHERE function_name = $1 AND topic > name) FROM names WHERE name IS NOT NULL)
-    SELECT name FROM names WHERE name IS NOT NULL`
+	// This takes one step in the index for each name, where DISTINCT would read all ranges of the
+	// function. It steps away from the batch's own name, because a look at another partition's row
+	// lets the two abort each other under SERIALIZABLE.
+	otherNames = `WITH RECURSIVE names (below, above) AS (SELECT CAST($1 AS text), CAST($1 AS text) UNION ALL SELECT
+    (SELECT max(topic) FROM statefun_written WHERE function_name = $2 AND topic < below),
+    (SELECT min(topic) FROM statefun_written WHERE function_name = $2 AND topic > above)
+    FROM names WHERE coalesce(below, above) IS NOT NULL)
+    SELECT below FROM names WHERE below <> $1 UNION ALL SELECT above FROM names WHERE above <> $1`
 )
 
 // unknownEpoch is that of a waiting message or a dead letter that is stored without its epoch.
@@ -157,11 +160,11 @@ func (b *Batch) takeNear(ctx context.Context, s session) (written, error) {
 	if err := eachRange(ctx, s, takeRanges, b.arguments(from, to), add); err != nil || !b.isKnownByID() {
 		return epochs, err
 	}
-	names, err := column(ctx, s, topicNames, b.Function)
+	names, err := column(ctx, s, otherNames, b.Topic, b.Function)
 	if err != nil {
 		return nil, err
 	}
-	names = slices.DeleteFunc(names, func(name string) bool { return name == b.Topic || topicOf(name) != topicOf(b.Topic) })
+	names = slices.DeleteFunc(names, func(name string) bool { return topicOf(name) != topicOf(b.Topic) })
 	var parts [][3]int64
 	addPart := func(epoch, start, stop int64) { // The whole range could overlap one that was not taken.
 		if first, end := max(start, from), min(stop, to); first < end {

@@ -32,11 +32,14 @@ _PARTITION = "function_name = ? AND topic = ? AND topic_id = ? AND topic_partiti
 _NEAR = f"statefun_written WHERE {_PARTITION} AND stop_offset >= ? AND start_offset <= ?"
 _READ = f"SELECT leader_epoch, start_offset, stop_offset FROM {_NEAR}"
 _TAKE = f"DELETE FROM {_NEAR} RETURNING leader_epoch, start_offset, stop_offset"
-# This takes one step in the index for each name. DISTINCT would read all ranges of the function.
-_NAMES = """WITH RECURSIVE names (name) AS (
-    SELECT min(topic) FROM statefun_written WHERE function_name = ?
-    UNION ALL SELECT (SELECT min(topic) FROM statefun_written WHERE function_name = ? AND topic > name) FROM names WHERE name IS NOT NULL)
-    SELECT name FROM names WHERE name IS NOT NULL"""
+# This takes one step in the index for each name, where DISTINCT would read all ranges of the function.
+# It steps away from the batch's own name, because a look at another partition's row lets the two abort
+# each other under SERIALIZABLE.
+_OTHER_NAMES = """WITH RECURSIVE names (below, above) AS (SELECT CAST(? AS text), CAST(? AS text) UNION ALL SELECT
+    (SELECT max(topic) FROM statefun_written WHERE function_name = ? AND topic < below),
+    (SELECT min(topic) FROM statefun_written WHERE function_name = ? AND topic > above)
+    FROM names WHERE coalesce(below, above) IS NOT NULL)
+    SELECT below FROM names WHERE below <> ? UNION ALL SELECT above FROM names WHERE above <> ?"""
 # A row with this stop marks a name as one of several through which the function has got the topic at the same time. The gaps of one
 # such name can cover records of another, also after an ingress is removed, so no ranges of that partition are copied any more.
 _KEPT_APART = -2
@@ -363,7 +366,8 @@ def _claim_of(run: _Run, function: str, origin: Origin, records: list[Record[Any
     partition = function, origin.source, origin.topic_id, origin.partition
     near = min([each.offset - each._gap for each in records]), max([each.offset for each in records]) + 1
     marks: list[_Statement] = [(_LOCK, (*partition, -1, -1, _KEPT_APART))] if ingresses > 1 else []
-    names, ranges, *_ = run([(_NAMES, (function, function)), (_TAKE, (*partition, *near)), *marks])
+    own_name = origin.source, origin.source
+    names, ranges, *_ = run([(_OTHER_NAMES, (*own_name, function, function, *own_name)), (_TAKE, (*partition, *near)), *marks])
     if not ranges:
         _refuse_namesake(run, function, origin)
     written: dict[int, list[int]] = {origin.epoch: []}
@@ -402,7 +406,7 @@ def _refuse_namesake(run: _Run, function: str, origin: Origin) -> None:
 
 def _under_other_names(run: _Run, partition: _Partition, names: list[str], near: tuple[int, int]) -> list[Any]:
     function, own, topic_id, number = partition
-    others = [(function, name, topic_id, number) for name in names if name != own and _topic_of(name) == _topic_of(own)]
+    others = [(function, name, topic_id, number) for name in names if _topic_of(name) == _topic_of(own)]
     if not others:
         return []
     # Marks are read last, because they are committed with the ranges.
