@@ -7,7 +7,6 @@ from contextlib import closing
 import pytest
 
 import statefun_kafka as sf
-from statefun_kafka._app.once import _refuse_namesake
 from statefun_kafka._app.records import Batch, Origin
 
 
@@ -47,9 +46,3 @@ def test_a_renamed_application_waits_until_the_operator_says_whether_its_sink_is
         db.execute(re.search(statement, str(refusal.value))[0])
         assert write(db, "new/store", 0, 1, 2) == written
         assert write(db, "new/store", 2, 9) == [9]
-
-
-def test_a_partition_that_commits_between_the_queries_is_no_other_application():
-    answers = [[[]], [[("shop/store", "orders")]]]
-    _refuse_namesake(lambda _: answers.pop(0), "shop/store", Origin("orders", "ID", 0, 0))
-    assert not answers

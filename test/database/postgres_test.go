@@ -64,19 +64,22 @@ func settings(l lab) {
 	}
 }
 
-// serializable lets a second partition write and commit while the first has its transaction open.
+// serializable lets a second partition write and commit while the first has its transaction open, in
+// the second's first write and in a later one.
 func serializable(l lab) {
 	second := l.other()
 	second.db.SetMaxOpenConns(1)
-	for partition, each := range []lab{l, second} {
+	for _, each := range []lab{l, second} {
 		each.exec("SET default_transaction_isolation = 'serializable'")
-		each.call(each.store, request(place{partition: int32(partition)}), 200)
 	}
-	l.call(l.careless(func(tx statefun.Tx, fresh numbers) error {
-		second.call(second.store, request(place{offset: 1, partition: 1}), 200)
-		return insertNumbers(tx, fresh)
-	}), request(place{offset: 1}), 200)
-	l.has("0 0 1 1")
+	l.call(l.store, request(place{}), 200)
+	for _, offset := range []int64{1, 2} {
+		l.call(l.careless(func(tx statefun.Tx, fresh numbers) error {
+			second.call(second.store, request(place{offset: offset, partition: 1}), 200)
+			return insertNumbers(tx, fresh)
+		}), request(place{offset: offset}), 200)
+	}
+	l.has("0 1 1 2 2")
 }
 
 func rights(l lab) {

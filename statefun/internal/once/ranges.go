@@ -18,17 +18,21 @@ const (
 	takeRanges = "DELETE FROM " + nearRanges + " RETURNING leader_epoch, start_offset, stop_offset"
 	findMark   = "SELECT topic FROM statefun_written WHERE " + ofSource + " AND stop_offset = $5"
 	hasWritten = "SELECT topic FROM statefun_written WHERE function_name = $1 AND topic_id = $2 AND stop_offset >= 0 LIMIT 1"
-	// No topic has a space.
-	haveWritten = "SELECT DISTINCT function_name || ' ' || topic FROM statefun_written WHERE topic_id = $1 AND stop_offset > 0 ORDER BY 1"
-	// This takes one step in the index for each name, where DISTINCT would read all ranges of the
-	// function. It steps away from the batch's own name, because a look at another partition's row
-	// lets the two abort each other under SERIALIZABLE.
-	otherNames = `WITH RECURSIVE names (below, above) AS (SELECT CAST($1 AS text), CAST($1 AS text) UNION ALL SELECT
-    (SELECT max(topic) FROM statefun_written WHERE function_name = $2 AND topic < below),
-    (SELECT min(topic) FROM statefun_written WHERE function_name = $2 AND topic > above)
-    FROM names WHERE coalesce(below, above) IS NOT NULL)
-    SELECT below FROM names WHERE below <> $1 UNION ALL SELECT above FROM names WHERE above <> $1`
+	topicsOf   = "SELECT DISTINCT topic FROM statefun_written WHERE function_name = $1 AND topic_id = $2 AND stop_offset > 0"
 )
+
+var otherFunctions, otherNames = othersOf("function_name", "TRUE"), othersOf("topic", "function_name = $2")
+
+// othersOf returns a query for the values of a column besides $1. It takes one step in the index for
+// each, where DISTINCT would read all ranges. It steps away from $1, because a look at another
+// partition's row lets the two abort each other under SERIALIZABLE.
+func othersOf(column, condition string) string {
+	return fmt.Sprintf(`WITH RECURSIVE names (below, above) AS (SELECT CAST($1 AS text), CAST($1 AS text) UNION ALL SELECT
+    (SELECT max(%[1]s) FROM statefun_written WHERE %[2]s AND %[1]s < below),
+    (SELECT min(%[1]s) FROM statefun_written WHERE %[2]s AND %[1]s > above)
+    FROM names WHERE coalesce(below, above) IS NOT NULL)
+    SELECT below FROM names WHERE below <> $1 UNION ALL SELECT above FROM names WHERE above <> $1`, column, condition)
+}
 
 // unknownEpoch is that of a waiting message or a dead letter that is stored without its epoch.
 const unknownEpoch = -1
@@ -119,22 +123,28 @@ func (b *Batch) claim(ctx context.Context, s session) (missing []int, err error)
 // application has written. A renamed application reads its topics again, and only the operator knows
 // whether the sink is new.
 func (b *Batch) refuseNamesake(ctx context.Context, s session) error {
+	others, err := column(ctx, s, otherFunctions, b.Function)
+	others = slices.DeleteFunc(others, func(other string) bool { return path.Base(other) != path.Base(b.Function) })
+	if err != nil || len(others) == 0 {
+		return err
+	}
 	if own, err := column(ctx, s, hasWritten, b.Function, b.TopicID); err != nil || len(own) > 0 {
 		return err
 	}
-	writers, err := column(ctx, s, haveWritten, b.TopicID)
-	for _, writer := range writers {
-		space := strings.LastIndexByte(writer, ' ')
-		other, topic := writer[:space], topicOf(writer[space+1:])
-		// Another partition of the function itself may have committed since the first query.
-		if other != b.Function && path.Base(other) == path.Base(b.Function) && topic == topicOf(b.Topic) {
+	topic := topicOf(b.Topic)
+	for _, other := range others {
+		names, err := column(ctx, s, topicsOf, other, b.TopicID)
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(names, func(name string) bool { return topicOf(name) == topic }) {
 			return fmt.Errorf("Once could write %[1]s twice, because %[2]s has written it: see docs/reference/once.md#a-renamed-application. "+
 				"If %[3]s is the same sink, run UPDATE statefun_written SET function_name = '%[3]s' WHERE function_name = '%[2]s'; "+
 				"if it fills other tables, run INSERT INTO statefun_written VALUES ('%[3]s', '', '%[4]s', -1, -1, 0, 0)",
 				topic, other, b.Function, b.TopicID)
 		}
 	}
-	return err
+	return nil
 }
 
 func (b *Batch) insert(ctx context.Context, s session, epoch int64, r ranges) error {

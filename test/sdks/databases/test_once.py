@@ -270,15 +270,16 @@ def test_partitions_side_by_side_do_not_abort_each_other_under_serializable():
     database = Database(True, "autocommit").reset()
 
     def beside_the_second(user, new):
-        store(second, offsets=[1], partition=1)
+        store(second, offsets=new, partition=1)
         user.insert(new)
 
     with database.connect() as first, database.connect() as second:
-        for partition, user in enumerate([first, second]):
+        for user in first, second:
             user.sql("SET default_transaction_isolation = 'serializable'")
-            store(user, offsets=[0], partition=partition)
-        store(first, beside_the_second, offsets=[1])
-    assert database.numbers() == [0, 0, 1, 1]
+        store(first, offsets=[0])
+        for offset in 1, 2:  # the second partition's first write, and a later one
+            store(first, beside_the_second, offsets=[offset])
+    assert database.numbers() == [0, 1, 1, 2, 2]
 
 
 def test_the_commit_is_durable_even_if_the_block_turns_that_off():

@@ -32,20 +32,21 @@ _PARTITION = "function_name = ? AND topic = ? AND topic_id = ? AND topic_partiti
 _NEAR = f"statefun_written WHERE {_PARTITION} AND stop_offset >= ? AND start_offset <= ?"
 _READ = f"SELECT leader_epoch, start_offset, stop_offset FROM {_NEAR}"
 _TAKE = f"DELETE FROM {_NEAR} RETURNING leader_epoch, start_offset, stop_offset"
-# This takes one step in the index for each name, where DISTINCT would read all ranges of the function.
-# It steps away from the batch's own name, because a look at another partition's row lets the two abort
-# each other under SERIALIZABLE.
-_OTHER_NAMES = """WITH RECURSIVE names (below, above) AS (SELECT CAST(? AS text), CAST(? AS text) UNION ALL SELECT
-    (SELECT max(topic) FROM statefun_written WHERE function_name = ? AND topic < below),
-    (SELECT min(topic) FROM statefun_written WHERE function_name = ? AND topic > above)
+# This gives the other values of a column. It takes one step in the index for each, where DISTINCT would
+# read all ranges. It steps away from the batch's own value, because a look at another partition's row
+# lets the two abort each other under SERIALIZABLE.
+_OTHERS = """WITH RECURSIVE names (below, above) AS (SELECT CAST(? AS text), CAST(? AS text) UNION ALL SELECT
+    (SELECT max({0}) FROM statefun_written WHERE {1} AND {0} < below),
+    (SELECT min({0}) FROM statefun_written WHERE {1} AND {0} > above)
     FROM names WHERE coalesce(below, above) IS NOT NULL)
     SELECT below FROM names WHERE below <> ? UNION ALL SELECT above FROM names WHERE above <> ?"""
+_OTHER_FUNCTIONS, _OTHER_NAMES = _OTHERS.format("function_name", "TRUE"), _OTHERS.format("topic", "function_name = ?")
 # A row with this stop marks a name as one of several through which the function has got the topic at the same time. The gaps of one
 # such name can cover records of another, also after an ingress is removed, so no ranges of that partition are copied any more.
 _KEPT_APART = -2
 _MARK = f"SELECT 1 FROM statefun_written WHERE {_PARTITION} AND stop_offset = {_KEPT_APART}"
 _HAS_WRITTEN = "SELECT 1 FROM statefun_written WHERE function_name = ? AND topic_id = ? AND stop_offset >= 0 LIMIT 1"
-_HAVE_WRITTEN = "SELECT DISTINCT function_name, topic FROM statefun_written WHERE topic_id = ? AND stop_offset > 0 ORDER BY 1"
+_TOPICS_OF = "SELECT DISTINCT topic FROM statefun_written WHERE function_name = ? AND topic_id = ? AND stop_offset > 0"
 _UNKNOWN_EPOCH = -1  # of a record that was stored without its epoch, as a waiting message or a dead letter
 
 # IF NOT EXISTS alone races, and needs the right to create even if the table exists.
@@ -390,12 +391,12 @@ def _claim_of(run: _Run, function: str, origin: Origin, records: list[Record[Any
 
 def _refuse_namesake(run: _Run, function: str, origin: Origin) -> None:
     """A renamed application reads its topics again, and its functions have new names. Only the operator knows whether the sink is new."""
-    if run([(_HAS_WRITTEN, (function, origin.topic_id))])[0]:
-        return
     topic, short = _topic_of(origin.source), function.rpartition("/")[2]
-    for other, name in run([(_HAVE_WRITTEN, (origin.topic_id,))])[0]:
-        # Another partition of the function itself may have committed since the first query.
-        if other != function and other.rpartition("/")[2] == short and _topic_of(name) == topic:
+    others = [other for (other,) in run([(_OTHER_FUNCTIONS, (function,) * 4)])[0] if other.rpartition("/")[2] == short]
+    if not others or run([(_HAS_WRITTEN, (function, origin.topic_id))])[0]:
+        return
+    for other in others:
+        if any(_topic_of(name) == topic for (name,) in run([(_TOPICS_OF, (other, origin.topic_id))])[0]):
             raise RuntimeError(
                 f"once could write {topic} twice, because {other} has written it: see docs/reference/once.md#a-renamed-application. "
                 f"If {function} is the same sink, run UPDATE statefun_written SET function_name = '{function}' "
