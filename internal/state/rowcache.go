@@ -20,6 +20,7 @@ type rowCache struct {
 	entry  []byte // a buffer of put
 
 	overflow overflow
+	large    largeRows
 }
 
 const (
@@ -90,6 +91,7 @@ func (c *rowCache) fromMemory(to *slab.Slab[byte], p int32, key []byte, hash uin
 
 // put notes rows that were written.
 func (c *rowCache) put(p int32, rows []Row) {
+	c.large.drop(rows)
 	var hashes [rowsAtOnce]uint64
 	for chunk := range slices.Chunk(rows, rowsAtOnce) {
 		for i, row := range chunk {
@@ -128,6 +130,7 @@ func (c *rowCache) putRow(p int32, row Row, hash uint64) {
 // empty forgets all rows, and frees their memory. Positions go on, so no later slot leads to an
 // entry that the file has now.
 func (c *rowCache) empty() {
+	c.large.empty()
 	for i := range c.shards {
 		s := &c.shards[i]
 		s.mu.Lock()
