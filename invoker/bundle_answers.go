@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
 // roomPatience is how long an answer may wait for room while others come behind it on the same connection.
@@ -79,6 +81,9 @@ func (b *Bundle) readAnswer(cn *conn, r *bufio.Reader, head []byte) error {
 	switch {
 	case status < 200 || status > 599:
 		return fmt.Errorf("%w: call %d has status %d", errMalformed, number, status)
+	case status == protocol.AnswerTooLargeStatus, status == http.StatusOK && length > c.rules.answerBytes:
+		b.fail(at, &Error{Kind: KindAnswerTooLarge, Err: tooLarge(c.rules.answerBytes)})
+		return skip(r, length)
 	case status != http.StatusOK:
 		text := make([]byte, min(length, textBytes(status)))
 		if _, err := io.ReadFull(r, text); err != nil {
@@ -91,9 +96,6 @@ func (b *Bundle) readAnswer(cn *conn, r *bufio.Reader, head []byte) error {
 		c.noteWiring(cn, failure)
 		b.fail(at, failure)
 		return skip(r, length-int64(len(text)))
-	case length > c.rules.answerBytes:
-		b.fail(at, &Error{Kind: KindAnswerTooLarge, Err: tooLarge(c.rules.answerBytes)})
-		return skip(r, length)
 	case length > freeBytes:
 		return b.readLarge(r, at, length)
 	}

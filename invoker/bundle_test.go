@@ -257,6 +257,7 @@ func TestOneCallOfABundleFailsAlone(t *testing.T) {
 		"status 429":            {async(), status(429), KindStatus, func(e *Error) bool { return e.TooMany }, false},
 		"status 429, and when":  {async(), status(7<<16 | 429), KindStatus, func(e *Error) bool { return e.TooMany && e.RetryAfter == 7*time.Second }, false},
 		"status 503, and when":  {async(), status(9999<<16 | 503), KindStatus, func(e *Error) bool { return e.TooMany && e.RetryAfter == longestRetryAfter }, false},
+		"status 507":            {async(), status(507), KindAnswerTooLarge, nil, false},
 		"status 503":            {async(), status(503), KindStatus, func(e *Error) bool { return !e.TooMany }, false},
 		"its time is up":        {slow, hang, KindCallTimeout, nil, false},
 		"nothing comes":         {silent, hang, KindReadTimeout, nil, false},

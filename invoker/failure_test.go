@@ -203,6 +203,14 @@ func TestE15_AnAnswerTooLargeIsNotReadIntoMemory(t *testing.T) {
 			}
 		})
 	}
+	t.Run("a server that has given up its answer is not asked again either", func(t *testing.T) {
+		s := serveRaw(t, "tcp", each("HTTP/1.1 507 Insufficient Storage\r\ncontent-length: 0\r\n\r\n"))
+		c := newCaller(t, s.url(), async())
+		c.endpoint.MaxAttempts = 2
+		if e := fails(t, c, KindAnswerTooLarge); e.Attempts != 1 {
+			t.Errorf("%d attempts", e.Attempts)
+		}
+	})
 	t.Run("40 MB with the default limit are not tried again: they would be as large", func(t *testing.T) {
 		s := serveRaw(t, "tcp", each("HTTP/1.1 200 OK\r\ncontent-type: "+mediaType+"\r\ncontent-length: 40000000\r\nconnection: close\r\n\r\n"))
 		c := newCaller(t, s.url(), async())

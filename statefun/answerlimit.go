@@ -2,16 +2,29 @@ package statefun
 
 import (
 	"fmt"
+	"net/http"
+	"strconv"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 )
 
 // An answerLimit stops the copying of effects once the worker would refuse their answer. Otherwise one
-// loop could use up the memory of a worker in this process.
+// loop could use up the memory of the process.
 type answerLimit struct {
 	most    int64 // 0: the limit is not known
 	credit  int64 // how much more may be copied before the answer is measured
 	refusal error // nil until the answer is too large
+}
+
+func limitOf(most int64) answerLimit { return answerLimit{most: most, credit: most} }
+
+// answerBytesOf returns the limit that a worker names in its request, or 0.
+func answerBytesOf(r *http.Request) int64 {
+	if named := r.Header[protocol.AnswerBytesHeader]; len(named) == 1 {
+		most, _ := strconv.ParseInt(named[0], 10, 64)
+		return most
+	}
+	return 0
 }
 
 // pieceBytes is about what a copied value adds to the lists of an answer, so that tiny effects count too.

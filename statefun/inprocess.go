@@ -39,15 +39,12 @@ func (h *Handler) invokeInProcess(ctx context.Context, r *protocol.Request, a *p
 	w := h.work()
 	defer h.release(w)
 	w.reader, w.attempt, w.inProcess = r.Maps, ctx, true
-	w.limit.most, w.limit.credit = r.AnswerBytes, r.AnswerBytes
+	w.limit = limitOf(r.AnswerBytes)
 	err := w.take(r)
 	if err != nil {
 		err = fmt.Errorf("%w: %w", errRequest, err)
 	} else {
 		err = h.run(ctx, w, r.Began)
-	}
-	if w.limit.refusal != nil && !w.answer.Incomplete { // Effects are missing, whatever the function has made of that.
-		err = w.limit.refusal
 	}
 	if err != nil {
 		return err // The worker logs it.
