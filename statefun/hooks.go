@@ -1,11 +1,13 @@
 package statefun
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/sdkjson/lenient"
 	"github.com/statefun-kafka/statefun-kafka/internal/steps"
 )
@@ -121,6 +123,19 @@ func RefuseStrayKeys[T any](t Type[T]) Type[T] { return t.asOwn(true) }
 //
 // It is for package sf; may change.
 func MessageIDOf(ctx *Context) string { return ctx.identity().id }
+
+// InvokeWith is Handler.Invoke for a request with further states, which are copied only if the function reads them.
+//
+// It is for package statefuntest; may change.
+func InvokeWith(ctx context.Context, h *Handler, body []byte, lent []protocol.StateValue) ([]byte, error) {
+	w := h.work()
+	defer h.release(w)
+	for _, s := range lent {
+		c := w.nextCell()
+		c.name, c.typename, c.value, c.present, c.lent = s.Name, s.Type, s.Value, true, true
+	}
+	return h.invokeOutsideHTTP(ctx, body, w)
+}
 
 // A stepsMark tells a Handler of the steps of a workflow, in the way of a batchMark.
 type stepsMark struct {

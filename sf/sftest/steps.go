@@ -137,7 +137,8 @@ func (k *Kit) nextAnswer() []statefuntest.WireMessage {
 	k.t.Helper()
 	for i, a := range k.steps.attempts {
 		if answer, hasEnded := k.attempt(a); hasEnded {
-			k.steps.attempts = slices.Delete(k.steps.attempts, i, i+1)
+			copy(k.steps.attempts[1:], k.steps.attempts[:i]) // Mostly it is the first of many.
+			k.steps.attempts = k.steps.attempts[1:]
 			answer.Tag = fmt.Appendf(nil, "%q", a.Tag)
 			return []statefuntest.WireMessage{{Target: a.run, Argument: k.identified(statefun.AnswerType.Of(answer), k.Now())}}
 		}

@@ -1,7 +1,6 @@
 package statefuntest
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -38,18 +37,20 @@ func (h *Harness) take() (target protocol.Address, batch []message) {
 	} else if h.queue[0].produced {
 		size = defaultBatch
 	}
-	var rest []message
-	for _, in := range h.queue {
-		if in.target == target && len(batch) > 0 && !in.time.Equal(batch[0].time) { // A state may expire between the two.
-			size = len(batch)
+	end := 0 // The messages behind the batch stay where they are, because there may be very many.
+	for i := 0; i < len(h.queue) && len(batch) < size; i++ {
+		in := &h.queue[i]
+		if in.target != target {
+			continue
 		}
-		if in.target == target && len(batch) < size {
-			batch = append(batch, in)
-		} else {
-			rest = append(rest, in)
+		if len(batch) > 0 && !in.time.Equal(batch[0].time) { // A state may expire between the two.
+			break
 		}
+		batch, end = append(batch, *in), i+1
 	}
-	h.queue = rest
+	passed := slices.DeleteFunc(h.queue[:end], func(in message) bool { return in.target == target })
+	h.queue = h.queue[len(batch):]
+	copy(h.queue, passed)
 	return target, batch
 }
 
@@ -83,29 +84,6 @@ func (h *Harness) route(in message) {
 	if h.served(fromWire(in.target).Type) {
 		h.queue = append(h.queue, in)
 	}
-}
-
-// schedule keeps a delayed message in the order of time. The tokens of an id are shared by its functions.
-func (h *Harness) schedule(from protocol.Address, d protocol.DelayedMessage, answer *protocol.Answer, batch []message) error {
-	sameToken := func(t timer) bool { return t.token == d.Token && t.token != "" && t.caller.ID == from.ID }
-	if d.Forget {
-		h.timers = slices.DeleteFunc(h.timers, func(t timer) bool { return *t.caller == from && t.target == from })
-		return nil
-	}
-	if d.Cancel {
-		h.timers = slices.DeleteFunc(h.timers, sameToken)
-		return nil
-	}
-	if slices.ContainsFunc(h.timers, sameToken) {
-		return fmt.Errorf("a delayed message with the token %q waits already: a runtime refuses a second one", d.Token)
-	}
-	added := h.timerOf(from, d, answer, batch)
-	place := slices.IndexFunc(h.timers, func(t timer) bool { return t.at.After(added.at) })
-	if place < 0 {
-		place = len(h.timers)
-	}
-	h.timers = slices.Insert(h.timers, place, added)
-	return nil
 }
 
 func toWire(a statefun.Address) (protocol.Address, error) {

@@ -18,7 +18,7 @@ func (h *Harness) sweepSignals() error {
 		return nil
 	}
 	var expired []stateKey
-	for key := range h.states {
+	for key := range h.keepers {
 		if h.hasExpiredSignals(key, h.now) {
 			expired = append(expired, key)
 		}
@@ -35,8 +35,12 @@ func (h *Harness) sweepSignals() error {
 	return h.run()
 }
 
+func keepsSignals(typename string) bool {
+	return typename == workflow.InboxType || typename == workflow.HistoryType
+}
+
 func (h *Harness) hasExpiredSignals(key stateKey, at time.Time) bool {
-	if typename := h.states[key].typename; typename != workflow.InboxType && typename != workflow.HistoryType {
+	if !keepsSignals(h.states[key].typename) {
 		return false
 	}
 	_, isLive := h.stored(key, at)
