@@ -24,6 +24,8 @@ type address struct {
 
 	run  *run // nil until a message needs the code
 	kept *run // from the cache, until then
+	// looked is the lookup of one of these, or of an earlier run, or nil.
+	looked *lookup
 	// verified is how many entries the journal had before this call.
 	verified int
 
@@ -73,7 +75,7 @@ func (a *address) open() error {
 	if err != nil {
 		return err
 	}
-	a.kept, err = a.Cache.take(a.self, head, a.logOf)
+	a.kept, a.looked, err = a.Cache.take(a.self, head, a.logOf)
 	switch {
 	case err != nil || head == nil:
 		return err
@@ -85,7 +87,18 @@ func (a *address) open() error {
 		}
 	}
 	a.verified, a.pages = len(a.j.Steps), len(a.j.Pages)
-	return nil
+	if err = a.askForNextPage(); err != nil && a.kept != nil { // The run has not gone on, so the next attempt can use it.
+		a.Cache.put(a.kept, a.looked, head)
+		a.kept = nil
+	}
+	return err
+}
+
+func (a *address) lookup() *lookup {
+	if a.looked == nil || a.looked.run != a.run {
+		a.looked = &lookup{run: a.run}
+	}
+	return a.looked
 }
 
 // commit writes the states, and leaves a long run in the cache.
@@ -94,7 +107,7 @@ func (a *address) commit() error {
 		if err := a.verify(); err != nil {
 			return err
 		}
-		a.status = encode(a.run.status(a.box.count()))
+		a.status = encode(a.lookup().status(a.box.count()))
 	}
 	head, err := a.write()
 	if err != nil || a.j == nil || len(a.j.Steps) <= shortRun {
@@ -102,7 +115,7 @@ func (a *address) commit() error {
 	}
 	for _, r := range []*run{a.run, a.kept} {
 		if r != nil {
-			a.Cache.put(r, head)
+			a.Cache.put(r, a.looked, head)
 		}
 	}
 	a.run, a.kept = nil, nil
@@ -254,6 +267,7 @@ func (a *address) finish(e *entry, at int64, result *packed) error {
 	err := a.run.finish(e, at, result)
 	if err == nil {
 		a.run.inbox = nil // The run may stay in the cache. After an error, its code may still be at work.
+		a.lookup().noteResult(e)
 		a.flush()
 	}
 	return err
@@ -300,8 +314,8 @@ func (a *address) oldestCall(reply statefun.TypeName) (*Op, error) {
 	if err := a.resume(); err != nil {
 		return nil, err
 	}
-	for _, o := range a.run.stillOpen() {
-		if o.is(kindCall) && o.callee == a.from.address() && (reply == wire.FailureType || reply == o.result.Name) {
+	for _, o := range a.lookup().callsOf(a.from.address()) {
+		if o.isOpen() && (reply == wire.FailureType || reply == o.result.Name) {
 			return o, nil
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	wire "github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
@@ -72,7 +71,10 @@ func (a *address) request(o *Op) error {
 		return a.finish(o.entry, a.at, o.giveUp(nil, otherValue, ""))
 	}
 	o.send(a.ctx)
-	o.isStopped, a.run.hasInterruption = false, a.run.hasInterruption || a.run.isOver(o)
+	if o.isStopped = false; a.run.isOver(o) {
+		l := a.lookup()
+		l.suspects, a.run.hasInterruption = append(l.suspects, o), true
+	}
 	return nil
 }
 
@@ -89,7 +91,7 @@ func (r *run) wantsStop(o *Op) bool {
 func (a *address) endAttempts() error {
 	r := a.run
 	r.hasInterruption = false
-	for _, o := range slices.Clone(r.stillOpen()) {
+	for o := range a.lookup().mayBeOver() {
 		switch {
 		case r.outcome != nil || o.step == nil || !o.isOpen() || !r.isOver(o):
 		case o.Due != 0:

@@ -3,7 +3,6 @@ package runs
 import (
 	"bytes"
 	"container/list"
-	"hash/crc32"
 	"maps"
 	"reflect"
 	"slices"
@@ -26,9 +25,10 @@ type Cache struct {
 }
 
 type cached struct {
-	run   *run
-	head  []byte
-	bytes int
+	run    *run
+	lookup *lookup // may be nil
+	head   []byte
+	bytes  int
 }
 
 // cacheBytes bounds a Cache. A run counts for runBytes, and for what it makes of its journal.
@@ -37,32 +37,32 @@ var cacheBytes = 128 << 20
 const runBytes = 32 << 10
 
 // take returns the run of an address as its stored journal has it, or nil. Head is nil if there is no journal.
-func (c *Cache) take(self statefun.Address, head []byte, logOf func(head *journal) ([]byte, error)) (*run, error) {
+func (c *Cache) take(self statefun.Address, head []byte, logOf func(head *journal, offset int) ([]byte, error)) (*run, *lookup, error) {
 	c.mu.Lock()
 	found := c.remove(c.runs[self])
 	c.mu.Unlock()
 	if found == nil {
-		return nil, nil
+		return nil, nil, nil
 	}
 	if bytes.Equal(found.head, head) {
-		return found.run, nil
+		return found.run, found.lookup, nil
 	}
 	stored, _ := readHead(head) // The caller reports a head that cannot be read.
 	if stored == nil {
 		found.run.close()
-		return nil, nil
+		return nil, nil, nil
 	}
-	log, err := logOf(stored)
+	log, err := logOf(stored, found.run.j.logBytes())
 	if err != nil || !found.run.catchUp(stored, log) {
 		found.run.close()
-		return nil, err
+		return nil, nil, err
 	}
-	return found.run, nil
+	return found.run, nil, nil // Its lookup has not been told of these results.
 }
 
 // put takes a run that waits.
-func (c *Cache) put(r *run, head []byte) {
-	added := &cached{r, head, runBytes + len(head) + 8*r.size + r.held}
+func (c *Cache) put(r *run, l *lookup, head []byte) {
+	added := &cached{r, l, head, runBytes + len(head) + 8*r.size + r.held}
 	c.mu.Lock()
 	if c.runs == nil {
 		c.runs = map[statefun.Address]*list.Element{}
@@ -111,12 +111,13 @@ func closeAll(evicted []*cached) {
 
 // catchUp gives a run what other processes have added to its journal. Behind a load balancer, that is the
 // usual case. It reports whether the stored journal continues the run's own. If not, the run is of no use.
+// Log is the part of the stored log behind the length of the run's own.
 func (r *run) catchUp(stored *journal, log []byte) bool {
 	j, known := r.j, r.j.logBytes()
-	if len(log) < known || crc32.ChecksumIEEE(log[:known]) != j.Sum {
+	if stored.logBytes() < known {
 		return false
 	}
-	news := stored.entriesAfter(log, known)
+	news := stored.entriesAfter(log, j.Sum)
 	if start := news[startIndex]; start != nil {
 		stored.Start, stored.Spent = start.Result, start.Spent
 	} else if known > 0 { // The checksum covers them.
@@ -126,11 +127,12 @@ func (r *run) catchUp(stored *journal, log []byte) bool {
 		return false
 	}
 	delete(news, startIndex)
-	for i := range j.Steps {
-		// What the run's own log does not have is in its head.
-		if (known == 0 || j.changed[i]) && news[i] == nil {
-			return false
-		}
+	inHead := j.Steps // What the run's own log does not have is in its head.
+	if known > 0 {
+		inHead = j.changedEntries()
+	}
+	if slices.ContainsFunc(inHead, func(e *entry) bool { return news[e.Index] == nil }) {
+		return false
 	}
 	for _, i := range slices.Sorted(maps.Keys(news)) {
 		switch e := news[i]; {

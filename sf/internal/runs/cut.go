@@ -35,12 +35,14 @@ func cutHistory(h *journal, retry *wire.Retry) (*cut, error) {
 	// at its sleep can lie before the failure, so a step of such a function has to stay.
 	isKeptUndo := func(e *entry) bool { return e.Turn < turn && strings.HasPrefix(e.Key, undoPrefix) }
 	goesOnUndoing := slices.ContainsFunc(h.Steps, isKeptUndo)
+	firstUnsent := h.firstUnsent(turn)
 	for _, e := range h.Steps {
 		hasSucceeded := e.hasRequest() && (e.isOneWay() || e.Done > 0 && !e.hasFailed())
 		if name != h.End.Step && hasSucceeded && !e.Undo && (e.Turn >= turn || e.Index == from) && (e.Index != from || !retry.NewKey) {
 			c.redone = append(c.redone, e.Name)
 		}
 		switch isOpenAtCut := e.Done == 0 || e.Done >= turn; {
+		case e.isTakenBack() && e.Index >= firstUnsent:
 		case e.Turn >= turn && e.Undo && e.hasRequest() && !goesOnUndoing:
 			return nil, fmt.Errorf("%q may have undone an earlier step: to do all work again with new keys, use workflows restart", e.Name)
 		case e.Turn >= turn:

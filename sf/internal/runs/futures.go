@@ -33,6 +33,9 @@ func (s *Scope) Get(o *Op, into reflect.Value) error {
 }
 
 func (o *Op) failure() *Error {
+	if o.isTakenBack() {
+		return &Error{reason: takenBack, cause: o.entry}
+	}
 	if o.Full {
 		return &Error{reason: fmt.Sprintf("%sthe result of %q", wire.ReasonNoRoom, o.Name), cause: o.entry}
 	}
@@ -119,8 +122,12 @@ func (s *Scope) All(ops []*Op, into func(i int) reflect.Value) (first error) {
 	if err := r.enter(); err != nil {
 		return err
 	}
+	r.takeBack(ops)
 	for i, o := range ops {
 		r.later = ops[i+1:]
+		if first != nil && o.hadNoRoom() {
+			continue
+		}
 		if err := s.Get(o, into(i)); first == nil {
 			first = err
 		}

@@ -105,6 +105,7 @@ func (j *journal) undoPlace(of *entry) string {
 // gives none out twice.
 type keyring struct {
 	read   int             // how many entries it knows
+	old    int             // how many there were before it gave out its first key
 	places map[string]bool // in use
 	counts map[string]int  // by text, a number up to which all places are in use
 
@@ -144,10 +145,14 @@ func (k *keyring) assign(j *journal, e *entry, text string) {
 	}
 }
 
+// hasAssigned is false for the entries that a retry has kept, whose steps may have had their effect.
+func (k *keyring) hasAssigned(e *entry) bool { return k.places != nil && e.Index >= k.old }
+
 // catchUp reads the entries that it does not know yet. A run that only replays never comes here.
 func (k *keyring) catchUp(j *journal) {
 	if k.places == nil {
 		k.places, k.counts, k.taken, k.offered = map[string]bool{}, map[string]int{}, map[string]bool{}, j.Spent.byRequest()
+		k.old = len(j.Steps)
 	}
 	for _, e := range j.Steps[k.read:] {
 		k.places[e.place()] = true

@@ -206,8 +206,10 @@ func (a *address) cancelWithoutRun(isNumbered bool) error {
 
 // takeOutcome ends or restarts a run whose code has ended.
 func (a *address) takeOutcome() error {
-	if err := a.verify(); err != nil {
-		return err
+	if !a.run.forgetTakenBack() { // Otherwise the code no longer fits the journal.
+		if err := a.verify(); err != nil {
+			return err
+		}
 	}
 	switch j, o := a.j, a.run.outcome; {
 	case o.restart != nil:

@@ -41,6 +41,9 @@ func (s *Scope) Send(way *Way, id string, message reflect.Value) *Op {
 	if o.err != nil {
 		return o
 	}
+	if o.field = way.Message.shortName(); r.lacksRoom(o) {
+		return o
+	}
 	kind, headers := kindSend, []string(nil)
 	o.callee, o.isChild, o.result = way.Receiver.At(id), way.IsChild, way.Reply
 	if way.Reply != nil {
@@ -55,7 +58,6 @@ func (s *Scope) Send(way *Way, id string, message reflect.Value) *Op {
 	if r.failedChildren[o.callee] {
 		headers = append(headers, wire.AgainHeader, "")
 	}
-	o.field = way.Message.shortName()
 	payload := r.encoded("the message", way.Message, message)
 	o.send = r.sender(o, statefun.Encoded(way.Message.Name, payload), headers...)
 	return r.begin(o, kind+" "+o.callee.String()+" "+o.field, inputOf(payload, message))
@@ -77,6 +79,9 @@ func (r *run) sender(o *Op, v statefun.TypedValue, headers ...string) func(*stat
 		headers = append(headers, wire.AnewHeader, r.j.Anew)
 	}
 	return func(ctx *statefun.Context) {
+		if o.isTakenBack() {
+			return
+		}
 		ctx.Send(o.callee, identified(v, r.j.key(o.entry), now, append([]string{wire.CallHeader, r.j.tag(o.entry)}, headers...)...))
 	}
 }

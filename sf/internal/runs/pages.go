@@ -62,14 +62,15 @@ func (j *journal) complete(log []byte) error {
 	return nil
 }
 
-// entriesAfter returns by their indexes the entries of a head, and those behind an offset of its log.
-// A later entry replaces an earlier one. The result is nil if the log is not that of the head.
-func (j *journal) entriesAfter(log []byte, offset int) map[int]*entry {
-	if crc32.ChecksumIEEE(log) != j.Sum {
+// entriesAfter returns by their indexes the entries of a head, and those of the end of its log. Sum is the
+// checksum of the log before that. A later entry replaces an earlier one. The result is nil if the log is
+// not that of the head.
+func (j *journal) entriesAfter(log []byte, sum uint32) map[int]*entry {
+	if crc32.Update(sum, crc32.IEEETable, log) != j.Sum {
 		return nil
 	}
 	latest := map[int]*entry{}
-	for line := range bytes.Lines(log[offset:]) {
+	for line := range bytes.Lines(log) {
 		e := &entry{}
 		if json.Unmarshal(line, e) != nil {
 			return nil

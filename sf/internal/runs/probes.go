@@ -52,24 +52,13 @@ func (p *probe) clears(signal *packed, j *journal, timer *Op) bool {
 }
 
 // passedTimer returns the newest open timer that may have been due when a signal was written, or nil.
-func (r *run) passedTimer(signal *packed, p *probe) *Op {
-	for _, o := range slices.Backward(r.stillOpen()) {
-		if o.isTimer() && o.Due <= signal.At && !p.clears(signal, r.j, o) {
-			return o
+func (l *lookup) passedTimer(signal *packed, p *probe) (newest *Op) {
+	for _, o := range l.timersUpTo(signal.At) {
+		if (newest == nil || o.Index > newest.Index) && !p.clears(signal, l.run.j, o) {
+			newest = o
 		}
 	}
-	return nil
-}
-
-// earlierDate returns the first open timer whose date is before a time, or nil. A run that catches up
-// sets such timers after later ones have fired.
-func (r *run) earlierDate(due int64) (first *Op) {
-	for _, o := range r.stillOpen() {
-		if o.isDate && o.Due < due {
-			first, due = o, o.Due
-		}
-	}
-	return first
+	return newest
 }
 
 // nextInTime returns the next wanted signal that comes before a timer, or nil. The signals of one source
@@ -106,7 +95,7 @@ func (a *address) sendProbe(timer *Op) {
 func (a *address) endTimer(timer *Op, overdue span) (err error) {
 	for r, at := a.run, a.at; err == nil && r.outcome == nil && timer.isOpen(); {
 		a.box.Probing = false // That probe may be lost.
-		earlier, late := r.earlierDate(overdue.from), overdue
+		earlier, late := a.lookup().earlierDate(overdue.from), overdue
 		if earlier != nil {
 			late.from = earlier.Due
 		}

@@ -200,7 +200,7 @@ func (a *address) receive() (hasReceived bool, err error) {
 	if signal == nil || a.run.receiverOf(signal.Type).scope.isPastAt(signal.At) {
 		return false, nil
 	}
-	if timer := a.run.passedTimer(signal, a.probe); timer != nil && !a.byArrival {
+	if timer := a.lookup().passedTimer(signal, a.probe); timer != nil && !a.byArrival {
 		a.sendProbe(timer)
 		return false, nil
 	}

@@ -97,17 +97,31 @@ func (s *states) readJournal(head []byte) (err error) {
 	if s.j, err = readHead(head); err != nil {
 		return err
 	}
-	log, err := s.logOf(s.j)
+	log, err := s.logOf(s.j, 0)
 	if err == nil {
 		s.damage = s.j.complete(log)
 	}
 	return err
 }
 
-// logOf returns the pages of the stored journal in one piece.
-func (s *states) logOf(head *journal) ([]byte, error) {
-	pages, err := s.readPages(wire.JournalState, 0, len(head.Pages))
-	return slices.Concat(pages...), err
+// logOf returns the pages of the stored journal in one piece, from an offset on.
+func (s *states) logOf(head *journal, offset int) ([]byte, error) {
+	first := 0
+	for ; first < len(head.Pages) && offset > 0 && offset >= head.Pages[first]; first++ {
+		offset -= head.Pages[first]
+	}
+	pages, err := s.readPages(wire.JournalState, first, len(head.Pages))
+	log := slices.Concat(pages...)
+	return log[min(offset, len(log)):], err
+}
+
+// askForNextPage declares a page of a long journal before it is needed. A call that asks for it at its
+// end loses its run, so each page would cost a replay.
+func (s *states) askForNextPage() (err error) {
+	if s.pages > 1 {
+		_, err = s.specs.page(wire.JournalState, s.pages).Get(s.ctx)
+	}
+	return err
 }
 
 func (s *states) readPages(of string, first, count int) (pages [][]byte, err error) {

@@ -24,24 +24,28 @@ type status struct {
 // mostWaits is how many steps a status names.
 const mostWaits = 5
 
-func (r *run) status(signals int) status {
+func (o *Op) waitsForResult() bool { return o != nil && o.err == nil && o.isOpen() }
+
+func (l *lookup) status(signals int) status {
+	r := l.run
 	s := status{
 		State: wire.Running, Since: time.UnixMilli(r.now).UTC(), Steps: len(r.j.Steps), Signals: signals, Shown: r.shownJSON(),
 		Version: strconv.Itoa(r.j.version()),
 	}
-	more := 0
-	for _, list := range [][]*Op{r.waits, r.later} {
-		for _, o := range list {
-			switch {
-			case o == nil || o.err != nil || !o.isOpen():
-			case len(s.Waits) < mostWaits:
-				s.Waits = append(s.Waits, o.Name)
-			default:
-				more++
-			}
+	later := l.openLater()
+	count := later.Len()
+	for _, o := range r.waits {
+		if !o.waitsForResult() {
+			continue
+		}
+		if count++; len(s.Waits) < mostWaits {
+			s.Waits = append(s.Waits, o.Name)
 		}
 	}
-	if more > 0 {
+	for place := later.Front(); place != nil && len(s.Waits) < mostWaits; place = place.Next() {
+		s.Waits = append(s.Waits, place.Value.(*Op).Name)
+	}
+	if more := count - len(s.Waits); more > 0 {
 		s.Waits = append(s.Waits, fmt.Sprintf("and %d more", more))
 	}
 	if r.cancels > 0 {
@@ -74,5 +78,5 @@ func (a *address) statusNow() ([]byte, error) {
 	case a.run == nil:
 		return a.status, nil
 	}
-	return encode(a.run.status(a.box.count())), nil
+	return encode(a.lookup().status(a.box.count())), nil
 }

@@ -50,6 +50,9 @@ func (s *Scope) Start(use *StepUse, share string, in reflect.Value) *Op {
 		return o
 	}
 	o.step, o.result, o.field = use.Step, use.Step.Out, use.Step.Name
+	if r.lacksRoom(o) {
+		return o
+	}
 	if len(share) > longestShare || !utf8.ValidString(share) {
 		r.abort(fmt.Errorf("a share must be UTF-8 of up to %d bytes: use the id of the tenant", longestShare))
 	}
@@ -65,6 +68,9 @@ func (s *Scope) Start(use *StepUse, share string, in reflect.Value) *Op {
 		return r.refuse(o, &Error{reason: fmt.Sprintf(text, o.step.Name, 1, len(arguments), wire.ArgumentsBytes)})
 	}
 	o.send = func(ctx *statefun.Context) {
+		if o.isTakenBack() {
+			return
+		}
 		key, tag := r.j.key(o.entry), r.j.tag(o.entry)
 		body := steps.Request{Step: o.step.Name, Key: key, Attempt: o.Failures + 1, Tag: tag, Arguments: arguments}
 		request := statefun.RequestType.Of(statefun.Request{JSON: body, Key: key, Tag: tag, Share: share})

@@ -44,7 +44,7 @@ func (w *Workflow) ReplayJournal(id string, head, log []byte) (*Replayed, error)
 	if err := r.goLive(); err != nil {
 		return nil, err
 	}
-	status := r.status(0)
+	status := (&lookup{run: r}).status(0)
 	found := &Replayed{
 		Version: j.version(), SameSteps: r.code.SameSteps, Waits: status.Waits, Shown: status.Shown,
 		Result: wire.DoneType, Children: map[statefun.Address]statefun.TypeName{},
