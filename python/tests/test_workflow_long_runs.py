@@ -1,5 +1,7 @@
 """Long runs and large results: the pages of a journal, and the cache of suspended runs."""
 
+import sys
+from datetime import timedelta
 from itertools import cycle
 
 import pytest
@@ -87,6 +89,45 @@ def test_the_kit_replays_a_wide_gather_a_fixed_number_of_times():
         return len(begun)
 
     assert 2 <= replays(200) <= replays(50) + 3
+
+
+async def wide_calls(wf: Workflow, go: Go) -> None:
+    await wf.gather(*[wf.call("t/double", str(n), n, int) for n in range(go.n)])
+
+
+async def wide_timers(wf: Workflow, go: Go) -> None:
+    await wf.gather(*[wf.sleep(wf.now() + timedelta(seconds=1 + n)) for n in range(go.n)])
+
+
+async def signals_before_timers(wf: Workflow, go: Go) -> None:
+    for _ in range(go.n):
+        await wf.first(wf.receive(Note), wf.sleep(60 * MINUTE))
+
+
+@pytest.mark.parametrize("code", [wide_calls, wide_timers, signals_before_timers])
+def test_no_call_of_a_wide_run_walks_through_its_open_steps(code):
+    def lines_of_a_step(width):
+        app, lines = build(code, signals=Note), 0
+        kit, app.names_mistakes = TestKit(app), False
+
+        def count(frame, event, _):
+            nonlocal lines
+            is_of_engine = frame.f_globals.get("__name__", "").startswith("statefun_kafka.workflow.")
+            lines += is_of_engine
+            return count if is_of_engine else None
+
+        before = sys.gettrace()
+        sys.settrace(count)
+        try:
+            for message in [Go(width), *[Note("a")] * width * (code is signals_before_timers)]:
+                kit.send("t/w", "x", message)
+            kit.advance(10 * MINUTE)
+        finally:
+            sys.settrace(before)
+        assert kit.state("t/w", "x").ended.state == "done"
+        return lines / width
+
+    assert lines_of_a_step(400) < 1.1 * lines_of_a_step(50)
 
 
 def test_a_conversation_of_several_mib_fits_is_kept_and_can_be_retried():

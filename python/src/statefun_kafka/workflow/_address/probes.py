@@ -42,14 +42,14 @@ class Probe(NamedTuple):
 
 def passed_timer(run: Run, signal: Packed, probe: Probe | None) -> int | None:
     """The index of the newest open timer that may have been due when the signal was written."""
-    passed = (index for index in run.timers.open if run.recorder.journal.steps[index].due <= signal.at)
+    passed = run.timers.due_by(signal.at)
     return max((index for index in passed if not (probe and probe.clears(signal, run, index))), default=None)
 
 
 def earlier_date(run: Run, due: int) -> Entry | None:
     """The first open timer whose date is before a time. A run that catches up sets such timers after later ones have fired."""
-    entries = (run.recorder.journal.steps[index] for index in run.timers.open if index in run.timers.dates)
-    return min((each for each in entries if each.due < due), key=lambda each: each.due, default=None)
+    first = run.timers.first_date()
+    return first if first is not None and first.due < due else None
 
 
 def next_in_time(inbox: Inbox, types: Container[str], late: range) -> Packed | None:

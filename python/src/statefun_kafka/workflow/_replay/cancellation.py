@@ -182,7 +182,5 @@ class Cancellation:
             if self.count > cancels and not branch.shielded and all(each.is_passive for each in steps):
                 self.cut_compensations += self.is_deferred()
                 raise self.deliver(self.error())
-            branch.waits = steps + self.interrupt(handling, steps) if interruptible else steps
-            for step in branch.waits:
-                step.waiters[branch] = None
+            self._scheduler.suspend(branch, steps + self.interrupt(handling, steps) if interruptible else steps)
             yield WAITS

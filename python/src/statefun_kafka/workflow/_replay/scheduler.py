@@ -39,6 +39,7 @@ class Scheduler:
     def __init__(self) -> None:
         self.context = copy_context()  # results are read in this context, whatever a branch has set in its own
         self.ready: deque[Branch] = deque()
+        self.awaited: set[int] = set()  # the indexes of the steps for which a branch waits
         self.stop: BaseException | None = None  # why the code must not go on
         self.is_stuck = False  # no exception makes the code leave, so its next await suspends it for good
         self.drops_generator = False
@@ -78,6 +79,14 @@ class Scheduler:
         self._alive[branch] = None
         self.ready.append(branch)
 
+    def suspend(self, branch: Branch, steps: tuple[StepRecord, ...]) -> None:
+        """Notes that a branch waits for the first of some steps."""
+        branch.waits = steps
+        for step in steps:
+            step.waiters[branch] = None
+            if step.index >= 0:
+                self.awaited.add(step.index)
+
     def finish(self, step: StepRecord, done: int = -1) -> None:
         """Marks a step as done, and makes the branches ready that wait for it."""
         step.done = done
@@ -91,6 +100,8 @@ class Scheduler:
     def _wake(self, branch: Branch) -> None:
         for step in branch.waits:
             step.waiters.pop(branch, None)
+            if not step.waiters:
+                self.awaited.discard(step.index)
         self.ready.append(branch)
 
     def run(self, replaying: bool) -> None:

@@ -1,9 +1,11 @@
 """The sleeps and time-outs of a run. Each is a delayed message to the run's own address, whose token is the step's key."""
 
+from bisect import bisect_left, insort
 from datetime import datetime, timedelta
+from heapq import heappop, heappush
 
 from ..._app.messages import EPOCH, LAST_DATE, MILLISECOND
-from .._format.journal import Wake
+from .._format.journal import Entry, Wake
 from .determinism import Determinism
 from .recorder import Recorder
 
@@ -14,6 +16,10 @@ class Timers:
         self.open: dict[int, timedelta | datetime] = {}  # by index, the time that the code has asked for
         self.dates: set[int] = set()  # the timers whose Entry.due is exact: a duration counts from the worker's clock
         self.timeouts: set[int] = set()  # the time-outs whose blocks the code is in
+        # These find timers without a walk through all open ones. They are filled on demand, and keep closed ones for a while.
+        self._unsorted: list[int] = []
+        self._by_due: list[tuple[int, int]] = []  # Entry.due and the index
+        self._dates_by_due: list[tuple[int, int]] = []  # a heap
 
     def due(self, kind: str, time: timedelta | datetime) -> int:
         """When a timer ends. It is rounded up, so that the timer is never early. A date before 1970 is as past as any other."""
@@ -33,6 +39,7 @@ class Timers:
         """Sets the timer of a step that has just begun. In a replay, the time in the journal stays."""
         entry, now = self._recorder.journal.steps[index], self._recorder.now
         self.open[index] = time
+        self._unsorted.append(index)
         if not self._recorder.replaying:
             entry.due = due
             self.schedule(index, time if isinstance(time, datetime) else (due - now) * MILLISECOND, now)
@@ -42,6 +49,27 @@ class Timers:
             self.dates.add(index)
         if kind == "timeout":
             self.timeouts.add(index)
+
+    def due_by(self, at: int) -> list[int]:
+        """The open timers that are due by a time."""
+        self._sort()
+        count = bisect_left(self._by_due, (at + 1, 0))
+        self._by_due[:count] = due = [each for each in self._by_due[:count] if each[1] in self.open]
+        return [index for _, index in due]
+
+    def first_date(self) -> Entry | None:
+        """The open timer with the earliest date."""
+        self._sort()
+        while self._dates_by_due and self._dates_by_due[0][1] not in self.open:
+            heappop(self._dates_by_due)
+        return self._recorder.journal.steps[self._dates_by_due[0][1]] if self._dates_by_due else None
+
+    def _sort(self) -> None:
+        for index in filter(self.open.__contains__, self._unsorted):
+            insort(self._by_due, timer := (self._recorder.journal.steps[index].due, index))
+            if index in self.dates:
+                heappush(self._dates_by_due, timer)
+        self._unsorted.clear()
 
     def close(self, index: int) -> None:
         self.open.pop(index, None)
