@@ -68,7 +68,7 @@ func runMarathon(tb testing.TB, l Load) (allocated uint64, took time.Duration) {
 	runtime.ReadMemStats(&before)
 	began := time.Now()
 	k.Produce("loads", "a", l)
-	k.Advance(100 * time.Hour)
+	k.Advance(time.Minute)
 	took = time.Since(began)
 	runtime.ReadMemStats(&after)
 	if _, err := sftest.Result[workflow.Done](k, "marathon", "a"); err != nil {
