@@ -106,28 +106,30 @@ async def signals_before_timers(wf: Workflow, go: Go) -> None:
 
 @pytest.mark.parametrize("code", [wide_calls, wide_timers, signals_before_timers])
 def test_no_call_of_a_wide_run_walks_through_its_open_steps(code):
-    def lines_of_a_step(width):
-        app, lines = build(code, signals=Note), 0
-        kit, app.names_mistakes = TestKit(app), False
+    app, lines = build(code, signals=Note), []
+    kit, app.names_mistakes = TestKit(app), False
 
-        def count(frame, event, _):
-            nonlocal lines
-            is_of_engine = frame.f_globals.get("__name__", "").startswith("statefun_kafka.workflow.")
-            lines += is_of_engine
-            return count if is_of_engine else None
+    def run(id, width):
+        for message in [Go(width), *[Note("a")] * width * (code is signals_before_timers)]:
+            kit.send("t/w", id, message)
+        kit.advance(10 * MINUTE)
+        assert kit.state("t/w", id).ended.state == "done"
 
-        before = sys.gettrace()
+    def count(frame, event, _):
+        is_of_engine = frame.f_globals.get("__name__", "").startswith("statefun_kafka.workflow.")
+        lines[-1] += is_of_engine
+        return count if is_of_engine else None
+
+    run("declares the pages", 400)
+    before = sys.gettrace()
+    for width in (100, 400):
+        lines.append(0)
         sys.settrace(count)
         try:
-            for message in [Go(width), *[Note("a")] * width * (code is signals_before_timers)]:
-                kit.send("t/w", "x", message)
-            kit.advance(10 * MINUTE)
+            run(str(width), width)
         finally:
             sys.settrace(before)
-        assert kit.state("t/w", "x").ended.state == "done"
-        return lines / width
-
-    assert lines_of_a_step(400) < 1.1 * lines_of_a_step(50)
+    assert lines[1] < 4.2 * lines[0], lines
 
 
 def test_a_conversation_of_several_mib_fits_is_kept_and_can_be_retried():
