@@ -1,7 +1,6 @@
 package adminapi
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -39,29 +38,51 @@ type Once struct {
 	order   [][sha256.Size]byte // of the answers that are kept, the oldest first
 }
 
-// keptAnswer is an http.ResponseWriter. Others may read it once it is complete.
-type keptAnswer struct {
-	complete chan struct{}
-	header   http.Header
-	status   int
-	body     bytes.Buffer
+// Answer is an http.ResponseWriter that keeps what is written.
+type Answer struct {
+	Status int
+	Body   []byte
+	header http.Header
 }
 
-func (a *keptAnswer) Header() http.Header         { return a.header }
-func (a *keptAnswer) Write(b []byte) (int, error) { return a.body.Write(b) }
-func (a *keptAnswer) WriteHeader(status int)      { a.status = status }
+// NewAnswer returns one to which nothing was written yet.
+func NewAnswer() *Answer { return &Answer{Status: http.StatusOK, header: http.Header{}} }
 
-// Serve lets serve answer, unless a request with this key is under way, or has got an answer whose status is final.
-func (o *Once) Serve(w http.ResponseWriter, key string, isFinal func(status int) bool, serve func(http.ResponseWriter)) {
+// Header implements http.ResponseWriter.
+func (a *Answer) Header() http.Header { return a.header }
+
+// WriteHeader implements http.ResponseWriter.
+func (a *Answer) WriteHeader(status int) { a.Status = status }
+
+// Write implements http.ResponseWriter.
+func (a *Answer) Write(b []byte) (int, error) {
+	a.Body = append(a.Body, b...)
+	return len(b), nil
+}
+
+// Send writes the answer to its reader.
+func (a *Answer) Send(w http.ResponseWriter) {
+	maps.Copy(w.Header(), a.header)
+	w.WriteHeader(a.Status)
+	_, _ = w.Write(a.Body) // the reader has gone: nobody to tell
+}
+
+// keptAnswer may be read by others once it is complete.
+type keptAnswer struct {
+	*Answer
+	complete chan struct{}
+}
+
+// Answer lets serve answer, unless a request with this key is under way, or has got an answer whose status is final. The caller may change
+// the header of the result.
+func (o *Once) Answer(key string, isFinal func(status int) bool, serve func(http.ResponseWriter)) (_ *Answer, isFirst bool) {
 	id := sha256.Sum256([]byte(key))
 	a, isFirst := o.find(id)
 	if isFirst {
 		o.fill(id, a, isFinal, serve)
 	}
 	<-a.complete
-	maps.Copy(w.Header(), a.header.Clone())
-	w.WriteHeader(a.status)
-	_, _ = w.Write(a.body.Bytes()) // the reader has gone: nobody to tell
+	return &Answer{a.Status, a.Body, a.header.Clone()}, isFirst
 }
 
 func (o *Once) find(id [sha256.Size]byte) (a *keptAnswer, isNew bool) {
@@ -73,7 +94,7 @@ func (o *Once) find(id [sha256.Size]byte) (a *keptAnswer, isNew bool) {
 	if o.answers == nil {
 		o.answers = map[[sha256.Size]byte]*keptAnswer{}
 	}
-	o.answers[id] = &keptAnswer{complete: make(chan struct{}), header: http.Header{}, status: http.StatusOK}
+	o.answers[id] = &keptAnswer{NewAnswer(), make(chan struct{})}
 	return o.answers[id], true
 }
 
@@ -82,11 +103,11 @@ func (o *Once) fill(id [sha256.Size]byte, a *keptAnswer, isFinal func(int) bool,
 	returned := false
 	defer func() {
 		if !returned {
-			a.status = http.StatusGatewayTimeout
+			a.Status = http.StatusGatewayTimeout
 		}
 		o.mu.Lock()
 		defer o.mu.Unlock()
-		if isFinal(a.status) {
+		if isFinal(a.Status) {
 			o.order = append(o.order, id)
 		} else {
 			delete(o.answers, id)
@@ -114,7 +135,8 @@ func (o *Once) serveAPI(api http.Handler, w http.ResponseWriter, r *http.Request
 	mayBeMade := func(status int) bool {
 		return status < http.StatusMultipleChoices || status == http.StatusGatewayTimeout
 	}
-	o.Serve(w, key, mayBeMade, func(w http.ResponseWriter) { api.ServeHTTP(w, r) })
+	a, _ := o.Answer(key, mayBeMade, func(w http.ResponseWriter) { api.ServeHTTP(w, r) })
+	a.Send(w)
 }
 
 // sentBefore finds the message of a form in the audit, which is written in the transaction of the message. The answers in memory end with

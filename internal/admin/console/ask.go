@@ -21,17 +21,6 @@ type failure struct {
 
 func (f *failure) Error() string { return f.Detail }
 
-// answer keeps what the API writes.
-type answer struct {
-	header http.Header
-	status int
-	body   bytes.Buffer
-}
-
-func (a *answer) Header() http.Header         { return a.header }
-func (a *answer) Write(b []byte) (int, error) { return a.body.Write(b) }
-func (a *answer) WriteHeader(status int)      { a.status = status }
-
 // call is a request to the admin API.
 type call struct {
 	method, path string
@@ -79,14 +68,14 @@ func (r *request) do(c call, into any) error {
 	if token := tokenOf(r.http); token != "" {
 		out.Header.Set("Authorization", "Bearer "+token)
 	}
-	a := &answer{header: http.Header{}, status: http.StatusOK}
+	a := adminapi.NewAnswer()
 	r.s.api.ServeHTTP(a, out)
-	if a.status >= http.StatusMultipleChoices {
-		f := &failure{Status: a.status, Title: http.StatusText(a.status)}
-		_ = json.Unmarshal(a.body.Bytes(), f) // an answer without a reason has its status
+	if a.Status >= http.StatusMultipleChoices {
+		f := &failure{Status: a.Status, Title: http.StatusText(a.Status)}
+		_ = json.Unmarshal(a.Body, f) // an answer without a reason has its status
 		return f
 	}
-	if err := json.Unmarshal(a.body.Bytes(), into); err != nil {
+	if err := json.Unmarshal(a.Body, into); err != nil {
 		return fmt.Errorf("read the answer of the admin API: %w", err)
 	}
 	return nil

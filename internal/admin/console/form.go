@@ -73,20 +73,18 @@ func countedOnce(serve func(*request, url.Values) error) func(*request) error {
 		}
 		// At the second click a browser drops its first request, whose answer it now waits for.
 		r.http = r.http.WithContext(context.WithoutCancel(r.http.Context()))
-		a, isFirst := &answer{header: r.w.Header()}, false
 		leadsOn := func(status int) bool { return status == http.StatusSeeOther }
-		r.s.forms.Serve(a, fmt.Sprintf("%q %s %s", r.caller.Name, r.http.URL.Path, r.formKey), leadsOn, func(w http.ResponseWriter) {
+		a, isFirst := r.s.forms.Answer(fmt.Sprintf("%q %s %s", r.caller.Name, r.http.URL.Path, r.formKey), leadsOn, func(w http.ResponseWriter) {
 			first := *r
-			first.w, isFirst = w, true
+			first.w = w
 			if err := serve(&first, form); err != nil {
 				first.refuse(err)
 			}
 		})
-		if !isFirst && leadsOn(a.status) {
-			setCookie(r.w, r.http, againCookie, "yes")
+		if !isFirst && leadsOn(a.Status) {
+			setCookie(a, r.http, againCookie, "yes")
 		}
-		r.w.WriteHeader(a.status)
-		_, _ = r.w.Write(a.body.Bytes()) // the reader has gone: nobody to tell
+		a.Send(r.w)
 		return nil
 	}
 }
