@@ -30,7 +30,7 @@ type AuditEntry struct {
 	Bytes    int       `json:"bytes,omitempty" doc:"Its size"`
 	Token    string    `json:"token,omitempty" doc:"Token of the delayed message that was deleted"`
 	Request  string    `json:"request,omitempty" doc:"Id of the HTTP request of the address that was retried or ended"`
-	Form     string    `json:"form,omitempty" doc:"Identifies the form of the console that has sent the message, so that it counts once"`
+	Form     string    `json:"form,omitempty" doc:"Identifies the form of the console that has asked for it, so that it counts once"`
 
 	To     *time.Time `json:"to,omitempty" doc:"The time whose state was brought back"`
 	States []string   `json:"states,omitempty" doc:"Names of the states that were brought back; absent if all were"`
@@ -47,7 +47,6 @@ type AuditQuery struct {
 	After    *int64            // the Next of the page before; nil: from the newest
 	Limit    int
 	Until    time.Time // when to stop looking and return what was found
-	Settled  bool      // wait for open transactions, which hide the changes behind them
 }
 
 // AuditPage is a part of a list of changes.

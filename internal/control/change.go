@@ -51,9 +51,15 @@ type Change struct {
 	// whether there was one.
 	Masks func(name string) bool
 
-	Form   string // identifies the form of the console that asks, for the audit record
+	Form   Form   // that asks; the zero value: none
 	Caller string // who asks, for the audit record
 	From   string // network address of the caller
+}
+
+// Form is a form of the console. Its change of an address is not made if the audit has it already.
+type Form struct {
+	Key   string
+	Shown time.Time // by the clock of any worker
 }
 
 // Committed says where a change was written.

@@ -138,7 +138,7 @@ func TestTwoWorkersOnKafkaBehindTheLogIn(t *testing.T) {
 	}
 	c.awaitBoth()
 	b.press("Send")
-	b.shows("this form has sent its message before, and counts once")
+	b.shows("this form has made its change before, and counts once")
 	b.pay("ada", "1")
 	b.hasTotal("ada", 101)
 }

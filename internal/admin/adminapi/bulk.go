@@ -48,6 +48,7 @@ func (s *Server) newBulk(ctx context.Context, in *NewOperation) (*bulk, error) {
 	b.by.forwarded = false // what it asks for is asked for the first time
 	b.by.request = b.by.request.Clone(context.Background())
 	b.by.request.Body = nil
+	b.by.request.Header.Del(FormHeader) // Else its first change would count for all of them.
 	given := 0
 	for _, is := range []bool{in.Filter != nil, in.Addresses != nil, in.Letters != nil} {
 		if is {

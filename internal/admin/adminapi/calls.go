@@ -194,10 +194,14 @@ func (s *Server) stateAt(ctx context.Context, at time.Time) (*body[StateList], e
 }
 
 func (s *Server) revert(ctx context.Context, in *RevertInput) (*body[control.Committed], error) {
+	form, err := formOf(ctx)
+	if err != nil {
+		return nil, err
+	}
 	from := senderOf(ctx)
 	limited, cancel := context.WithTimeout(ctx, changeTime)
 	defer cancel()
-	by := control.Change{States: in.States, DryRun: in.DryRun, Abandon: in.Abandon, Masks: s.isMasked, Caller: from.Name, From: from.address}
+	by := control.Change{States: in.States, DryRun: in.DryRun, Abandon: in.Abandon, Masks: s.isMasked, Form: form, Caller: from.Name, From: from.address}
 	done, err := s.worker.Revert(limited, addressOf(ctx), in.To, by)
 	if err != nil {
 		return nil, conflict("revert "+quoted(addressOf(ctx)), err)

@@ -163,17 +163,7 @@ func (s *Server) send(ctx context.Context, in *SendInput) (*body[control.Committ
 	if err != nil {
 		return nil, err
 	}
-	form := senderOf(ctx).request.Header.Get(FormHeader)
-	if form != "" {
-		sent, err := sentBefore(ctx, s.worker, form)
-		if err != nil {
-			return nil, problem("send to "+quoted(addressOf(ctx)), err)
-		}
-		if sent != nil {
-			return &body[control.Committed]{control.Committed{Time: sent.Time, Done: "this form has sent its message before, and counts once"}}, nil
-		}
-	}
-	done, err := s.makeChange(ctx, in.ChangeInput, control.Change{Action: control.ActionSend, Type: in.Body.Type, Value: value, Form: form})
+	done, err := s.makeChange(ctx, in.ChangeInput, control.Change{Action: control.ActionSend, Type: in.Body.Type, Value: value})
 	if err == nil && done.Body.Retry != nil && (s.isMasked("history") || s.isMasked(workflow.HistoryType)) {
 		done.Body.Retry = &workflow.RetryPreview{Unknown: "the steps of the run are masked"}
 	}
@@ -206,8 +196,12 @@ func readTag(header string) (string, error) {
 // makeChange lets this worker make a change of the address that ctx has, which it owns, and returns once Kafka has committed it. The address
 // may have a call in flight: the change waits for that, up to changeTime.
 func (s *Server) makeChange(ctx context.Context, in ChangeInput, c control.Change) (*body[control.Committed], error) {
+	form, err := formOf(ctx)
+	if err != nil {
+		return nil, err
+	}
 	from := senderOf(ctx)
-	c.DryRun, c.Abandon, c.Caller, c.From = in.DryRun, in.Abandon, from.Name, from.address
+	c.DryRun, c.Abandon, c.Form, c.Caller, c.From = in.DryRun, in.Abandon, form, from.Name, from.address
 	limited, cancel := context.WithTimeout(ctx, changeTime)
 	defer cancel()
 	done, err := s.worker.Change(limited, addressOf(ctx), c)

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/danielgtaylor/huma/v2"
+
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 )
 
@@ -21,8 +23,8 @@ const (
 	// keptAnswers is how many answers a Once remembers.
 	keptAnswers = 1000
 
-	// clockMargin is how far the clock of the worker that has shown a form may be ahead of this one's.
-	clockMargin = 10 * time.Minute
+	// longestFormKey bounds what the audit keeps of a form.
+	longestFormKey = 64
 )
 
 // FormKey identifies a form by when it was shown, and by what it has sent, which includes something random.
@@ -139,31 +141,17 @@ func (o *Once) serveAPI(api http.Handler, w http.ResponseWriter, r *http.Request
 	a.Send(w)
 }
 
-// sentBefore finds the message of a form in the audit, which is written in the transaction of the message. The answers in memory end with
-// their worker, and a browser sends a form again just when the worker has died before its answer. It returns nil if there is none.
-func sentBefore(ctx context.Context, audit control.Audit, form string) (*control.AuditEntry, error) {
-	seconds, _, _ := strings.Cut(form, "-")
+// formOf returns the form that has sent a request, if one has. The answers in memory end with their worker, and a browser sends a form again
+// just when the worker has died before its answer. So the owner of an address looks for the form in the audit too.
+func formOf(ctx context.Context) (control.Form, error) {
+	key := senderOf(ctx).request.Header.Get(FormHeader)
+	if key == "" {
+		return control.Form{}, nil
+	}
+	seconds, _, _ := strings.Cut(key, "-")
 	shown, err := strconv.ParseInt(seconds, 10, 64)
-	if err != nil {
-		return nil, fmt.Errorf("%w: the header %s is for the console", control.ErrInvalid, FormHeader)
+	if err != nil || len(key) > longestFormKey {
+		return control.Form{}, huma.Error422UnprocessableEntity("the header " + FormHeader + " is for the console")
 	}
-	ctx, cancel := context.WithTimeout(ctx, readBackTime)
-	defer cancel()
-	q := control.AuditQuery{From: time.Unix(shown, 0).Add(-clockMargin), Function: addressOf(ctx).Type, Limit: addressPage, Settled: true}
-	for {
-		q.Until = time.Now().Add(searchTime)
-		page, err := audit.Audit(ctx, q)
-		if err != nil {
-			return nil, fmt.Errorf("%w, because the audit does not tell whether this form was sent before: %w", control.ErrNotWritten, err)
-		}
-		for i := range page.Changes {
-			if page.Changes[i].Form == form {
-				return &page.Changes[i], nil
-			}
-		}
-		if page.Next == nil {
-			return nil, nil
-		}
-		q.After, q.Settled = page.Next, false
-	}
+	return control.Form{Key: key, Shown: time.Unix(shown, 0)}, nil
 }

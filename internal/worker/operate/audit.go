@@ -36,11 +36,6 @@ func (c *Control) Audit(ctx context.Context, q control.AuditQuery) (page control
 	if err := c.started(); err != nil {
 		return page, err
 	}
-	if q.Settled {
-		if err := c.app.Cluster().AwaitStable(ctx, topics.AuditName(c.app.ID), 0); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
-			return page, err
-		}
-	}
 	found, err := c.app.Cluster().Search(ctx, cluster.Search{
 		Topic: topics.AuditName(c.app.ID), From: q.From, To: q.To, After: q.After, Limit: q.Limit, Bytes: auditPage, Until: q.Until,
 		Selects: func(r *kgo.Record) bool {

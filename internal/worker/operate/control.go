@@ -11,7 +11,7 @@
 //	letters.go   dead letters
 //	requests.go  HTTP requests of functions
 //	recorded.go  the topic of recorded calls; revert.go: the state at an earlier time, and how it is brought back
-//	audit.go     who changed what
+//	audit.go     who changed what; form.go: how a form of the console counts once by that
 //	module.go    which module runs, and how the worker reads its files again
 package operate
 

@@ -87,7 +87,7 @@ func (c *Control) Revert(ctx context.Context, a protocol.Address, to time.Time, 
 		}
 	}
 	partition := c.partitionOf(a)
-	done, err = c.commit(ctx, entry, &Request{free: func() bool { return c.isFree(partition, a, &r.Change) }, apply: r.apply})
+	done, err = c.commitOnce(ctx, partition, by.Form, entry, &Request{free: func() bool { return c.isFree(partition, a, &r.Change) }, apply: r.apply})
 	done.Partition = partition
 	return done, err
 }

@@ -40,7 +40,7 @@ func (w *Worker) Audit(ctx context.Context, q control.AuditQuery) (page control.
 		e := control.AuditEntry{
 			Time: made.At, Caller: made.Change.Caller, From: made.Change.From, Worker: w.name, Action: string(made.Change.Action),
 			Address: made.Address.String(), State: made.Change.State, Type: made.Change.Type, Bytes: len(made.Change.Value), Token: made.Change.Token,
-			Form: made.Change.Form,
+			Form: made.Change.Form.Key,
 		}
 		if q.After != nil && int64(i) >= *q.After || !selectsChange(&q, made) {
 			continue
