@@ -58,6 +58,13 @@ func (c Change) IfMatch(etag string) Change {
 	return c
 }
 
+// IfAbsent lets the write of a state or an entry be refused if there is such a value.
+func (c Change) IfAbsent() Change {
+	c.r = c.r.with(url.Values{"new": {"true"}})
+	c.r.once = true
+	return c
+}
+
 // How says how a change is made.
 type How struct {
 	DryRun  bool // everything is checked, and nothing changed

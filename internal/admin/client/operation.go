@@ -39,6 +39,13 @@ func (c *Client) Cancel(ctx context.Context, id string) (*adminapi.Operation, er
 	return read[adminapi.Operation](ctx, c, r)
 }
 
+// Confirm begins the operation that makes the changes of a dry run, and no others.
+func (c *Client) Confirm(ctx context.Context, dryRun string) (*adminapi.Operation, error) {
+	r := ofOperation(dryRun, "/confirm")
+	r.method = http.MethodPost
+	return read[adminapi.Operation](ctx, c, r)
+}
+
 // Await waits until an operation has ended, and tells how far it is each time that it has looked. When ctx ends, it cancels the operation and
 // waits for the changes that are being made.
 func (c *Client) Await(ctx context.Context, op *adminapi.Operation, tell func(op *adminapi.Operation, cancelled bool)) (*adminapi.Operation, error) {

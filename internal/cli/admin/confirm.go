@@ -34,6 +34,9 @@ func (c *changeFlags) add(flags *pflag.FlagSet) {
 	flags.BoolVar(&c.abandon, "abandon", false, "cancel a running call and repeat it later, instead of waiting for it")
 }
 
+// asks reports whether the user is shown the change, and has to confirm it.
+func (c *changeFlags) asks() bool { return !c.yes && !c.dryRun }
+
 // waitNoticeDelay is how long a change runs before the user is told that it waits for a call.
 const waitNoticeDelay = 2 * time.Second
 

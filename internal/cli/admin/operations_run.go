@@ -54,13 +54,7 @@ func (s *session) runOperation(ctx context.Context, c *changeFlags, in adminapi.
 		if err := s.askYesNo(ctx, s.confirmationText(ctx, result, in.Addresses)); err != nil {
 			return err
 		}
-		in.DryRun = false
-		if in.Filter != nil && in.Filter.To == nil {
-			agreed := *in.Filter
-			agreed.To = &result.Began // the user has not confirmed later failures
-			in.Filter = &agreed
-		}
-		if result, err = s.startAndAwait(ctx, in); err != nil {
+		if result, err = s.confirmAndAwait(ctx, in, result); err != nil {
 			return err
 		}
 	}
@@ -83,8 +77,35 @@ func (s *session) startAndAwait(ctx context.Context, in adminapi.NewOperation) (
 	if err != nil {
 		return nil, err
 	}
+	return s.await(ctx, op, in.DryRun)
+}
+
+// confirmAndAwait makes the changes that a dry run has found. Those that it has found impossible were not confirmed, so they count as failed.
+func (s *session) confirmAndAwait(ctx context.Context, in adminapi.NewOperation, dryRun *operationResult) (*operationResult, error) {
+	if dryRun.ID == "" { // A retry of a whole function only brings forward attempts that the workers would make anyway.
+		in.DryRun = false
+		return s.startAndAwait(ctx, in)
+	}
+	op, err := s.api.Confirm(context.WithoutCancel(ctx), dryRun.ID)
+	if err != nil {
+		return nil, err
+	}
+	result, err := s.await(ctx, op, false)
+	if err != nil {
+		return nil, err
+	}
+	result.Found, result.Failed = result.Found+dryRun.Failed, result.Failed+dryRun.Failed
+	result.Failures = append(result.Failures, dryRun.Failures...)
+	result.Missing = append(result.Missing, slices.DeleteFunc(dryRun.Missing, func(m adminapi.Missing) bool {
+		return slices.ContainsFunc(result.Missing, func(still adminapi.Missing) bool { return still.Worker == m.Worker })
+	})...)
+	return result, nil
+}
+
+// await is follow for an operation that this command has begun.
+func (s *session) await(ctx context.Context, op *adminapi.Operation, isDryRun bool) (*operationResult, error) {
 	result, err := s.follow(ctx, op)
-	if err != nil && !in.DryRun {
+	if err != nil && !isDryRun {
 		return nil, &cli.Failure{Title: "Operation lost", ExitCode: cli.ExitUnknown, Err: err, Detail: fmt.Sprintf(
 			"operation %s was begun, and how far it came is not known: %s; the same command finds what is left to do", op.ID, cli.ExplainAPIError(err))}
 	}

@@ -130,7 +130,7 @@ func (s *session) changeFunction(ctx context.Context, a *addressChange, c *chang
 }
 
 func (s *session) changeAddress(ctx context.Context, a *addressChange, c *changeFlags, at protocol.Address) error {
-	if a.action == control.ActionSkip && !c.yes && !c.dryRun {
+	if a.action == control.ActionSkip && c.asks() {
 		return s.skipConfirmed(ctx, c, at)
 	}
 	return s.changeOne(ctx, c, string(a.action)+" "+wording.AddressWord(at.String()), client.ChangeAddress(at, a.action))
@@ -147,7 +147,13 @@ func (s *session) skipConfirmed(ctx context.Context, c *changeFlags, at protocol
 	}
 	what := fmt.Sprintf("skip the first message of %s; it goes to the dead-letter topic\n  %s", wording.AddressWord(at.String()), typedText(&seen.Value))
 	skip := client.ChangeAddress(at, control.ActionSkip)
-	if err := s.confirm(ctx, c, what, s.dryRunOf(ctx, skip)); err != nil {
+	check := func() error {
+		if err := s.dryRunOf(ctx, skip)(); !hasKind(err, client.Conflict) {
+			return err
+		}
+		return nil // The failing call has several messages, and only the skip itself lets them be called one by one.
+	}
+	if err := s.confirm(ctx, c, what, check); err != nil {
 		return err
 	}
 	agreed := *c

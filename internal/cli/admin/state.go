@@ -200,7 +200,11 @@ func (s *session) setValue(ctx context.Context, c *changeFlags, at protocol.Addr
 		return err
 	}
 	what := fmt.Sprintf("set state %s of %s\n  now: %s\n  new: %s", wording.ShellWord(name), wording.AddressWord(at.String()), stateText(old), typedText(&value))
-	return s.changeState(ctx, c, what, client.SetState(at, name, newValue(&value)), old)
+	change := client.SetState(at, name, newValue(&value))
+	if old == nil && c.asks() {
+		change = change.IfAbsent()
+	}
+	return s.changeState(ctx, c, what, change, old)
 }
 
 func newStateDelete(p *cli.Program) *cobra.Command {

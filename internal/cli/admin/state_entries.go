@@ -115,7 +115,11 @@ func (s *session) setEntry(ctx context.Context, c *changeFlags, e entryName, typ
 	body := newValue(&value)
 	body.Type = cmp.Or(typename, mapType)
 	what := fmt.Sprintf("set %s\n  now: %s\n  new: %s", e, now, typedText(&value))
-	return s.changeOne(ctx, c, what, client.SetEntry(e.at, e.state, e.key, body).IfMatch(etag))
+	change := client.SetEntry(e.at, e.state, e.key, body).IfMatch(etag)
+	if now == stateText(nil) && c.asks() {
+		change = change.IfAbsent()
+	}
+	return s.changeOne(ctx, c, what, change)
 }
 
 // mapTypeOf returns the type of an entry's map: the one that was given, or else the one that the worker knows.

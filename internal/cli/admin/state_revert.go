@@ -53,18 +53,57 @@ time that undoes it.`,
 		if err := s.checkCanConfirm(&change); err != nil {
 			return err
 		}
-		var what string
-		var err error
-		if change.dryRun && !s.asJSON || !change.dryRun && !change.yes {
-			if what, err = s.describeRevert(ctx, at, to.Time, states); err != nil {
+		if change.asks() {
+			if err := s.confirmRevert(ctx, &change, at, to.Time, states); err != nil {
 				return err
 			}
+			change.yes = true
 		}
 		if change.dryRun && !s.asJSON {
+			what, err := s.describeRevert(ctx, at, to.Time, states)
+			if err != nil {
+				return err
+			}
 			fmt.Fprintln(s.Out, what)
 		}
-		return s.changeOne(ctx, &change, what, client.Revert(at, to.Time, states...))
+		return s.changeOne(ctx, &change, "", client.Revert(at, to.Time, states...))
 	})
+}
+
+// confirmRevert asks the user, and fails if a state that the revert would overwrite has changed since it was shown.
+func (s *session) confirmRevert(ctx context.Context, c *changeFlags, at protocol.Address, to time.Time, names []string) error {
+	shown, err := s.stateTags(ctx, at, names)
+	if err != nil {
+		return err
+	}
+	what, err := s.describeRevert(ctx, at, to, names)
+	if err != nil {
+		return err
+	}
+	if err := s.confirm(ctx, c, what, s.dryRunOf(ctx, client.Revert(at, to, names...))); err != nil {
+		return err
+	}
+	now, err := s.stateTags(ctx, at, names)
+	if err == nil && !maps.Equal(now, shown) {
+		return &cli.Failure{Title: "Conflict", ExitCode: cli.ExitConflict,
+			Detail: "nothing was changed, because the state has changed since it was shown: pause the address, and repeat the command"}
+	}
+	return err
+}
+
+// stateTags returns the ETags of the named states, or without names those of all states.
+func (s *session) stateTags(ctx context.Context, at protocol.Address, names []string) (map[string]string, error) {
+	now, err := s.api.State(ctx, at)
+	if err != nil {
+		return nil, err
+	}
+	tags := map[string]string{}
+	for _, v := range now.State {
+		if len(names) == 0 || slices.Contains(names, v.Name) {
+			tags[v.Name] = v.ETag
+		}
+	}
+	return tags, nil
 }
 
 // describeRevert lists the states that a revert changes, and the states of which this cannot be known. Without names, the revert has all states.

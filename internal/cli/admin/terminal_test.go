@@ -3,18 +3,24 @@
 package admin_test
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/admin/access"
 	"github.com/statefun-kafka/statefun-kafka/internal/cli"
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/mapstate"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/values"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/clitest"
+	"github.com/statefun-kafka/statefun-kafka/test/harness/controltest"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
 
@@ -145,4 +151,73 @@ func testOnlyWhatWasAskedAboutIsChanged(t *testing.T) {
 	if _, code := answerQuestion(t, args, question, func() {}, "n\n"); code != clitest.ExitFailure || len(app.Changes()) != 2 {
 		t.Errorf("after a no the command ends with %d", code)
 	}
+}
+
+func TestAConfirmationInBulkCoversNothingThatWasNotCounted(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		app := clitest.ServeApplication(t, access.Config{})
+		giveUp := func(offsets ...int64) {
+			for _, offset := range offsets { // The clock of their worker is behind, so that no bound of time could tell them apart.
+				app.GiveUp(control.DeadLetter{LetterPosition: control.LetterPosition{Offset: offset}, Time: time.Now().Add(-time.Hour), Function: "shop/cart", Key: "bob"})
+			}
+		}
+		confirm := func(command, question string, meanwhile func(), wantCode, wantChanges int) {
+			t.Helper()
+			_, code := answerQuestion(t, append(strings.Fields(command), "--admin", app.URL), question, meanwhile, "y\n")
+			if made := app.Changes(); code != wantCode || len(made) != wantChanges {
+				t.Errorf("%s ends with %d, and the changes are %v", command, code, made)
+			}
+		}
+		giveUp(0, 1)
+		confirm("drop --function shop/cart", "drop 2 dead letters", func() { giveUp(2, 3, 4) }, clitest.ExitOK, 2)
+		app.SendText("user-1", "hello")
+		confirm("pause --prefix user-", `pause 1 address\n  shop/cart/user-1`, func() { app.SendText("user-2", "hello") }, clitest.ExitOK, 3)
+		confirm("skip shop/cart/user-2 shop/cart/user-3", `1 more cannot be changed, .*\n  shop/cart/user-2`, func() { app.SendText("user-3", "good") }, clitest.ExitPartial, 4)
+	})
+}
+
+func TestAValueThatIsWrittenDuringTheQuestionStays(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		app, ada, items := recordedShop(t), clitest.Cart("a/da"), mapstate.Type("text", "shop/Item")
+		app.SetEntry(clitest.Cart("bob"), "items", items, "soap", []byte("1"))
+		for command, write := range map[string]func(){
+			"state set shop/cart/eve note mine --type shop/Note": func() { app.SetState(clitest.Cart("eve"), "note", "shop/Note", []byte("theirs")) },
+			"state set shop/cart/bob items 1 --key tea":          func() { app.SetEntry(clitest.Cart("bob"), "items", items, "tea", []byte("2")) },
+			"state revert shop/cart/a/da --to 42m":               func() { app.SetState(ada, "total", values.Int, clitest.Encoded(t, values.Int, "99")) },
+		} {
+			args := append(strings.Fields(command), "--admin", app.URL)
+			before := len(app.Changes())
+			if _, code := answerQuestion(t, args, `new: .*`, write, "y\n"); code != clitest.ExitConflict || len(app.Changes()) != before {
+				t.Errorf("%s ends with %d, and the changes are %v", command, code, app.Changes())
+			}
+			if stderr, code := answerQuestion(t, args, `new: .*(\n.*)*`, func() {}, "y\n"); code != clitest.ExitOK || len(app.Changes()) != before+1 {
+				t.Errorf("the second time, %s ends with %d: %s", command, code, stderr)
+			}
+		}
+	})
+}
+
+// undivided is a worker whose failing call has several messages.
+type undivided struct {
+	control.Worker
+	skips chan struct{}
+}
+
+func (u undivided) Change(_ context.Context, _ protocol.Address, c control.Change) (control.Committed, error) {
+	if !c.DryRun {
+		u.skips <- struct{}{}
+	}
+	return control.Committed{}, fmt.Errorf("%w: the failing call has several messages", control.ErrConflict)
+}
+
+func TestAConfirmedSkipDividesAFailingCall(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		app := &clitest.Application{Application: controltest.New(1), T: t}
+		worker := undivided{app.Join("worker-0", 0), make(chan struct{}, 1)}
+		app.SendText("ada", "bad")
+		args := []string{"skip", "shop/cart/ada", "--admin", clitest.ServeWorker(t, worker, access.Config{})}
+		if stderr, code := answerQuestion(t, args, `\n  bad  .*`, func() {}, "y\n"); code != clitest.ExitConflict || len(worker.skips) != 1 {
+			t.Errorf("the command ends with %d, after %d skips: %s", code, len(worker.skips), stderr)
+		}
+	})
 }
