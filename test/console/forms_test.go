@@ -132,6 +132,27 @@ func TestAFormThatIsSentAgainCountsOnceAndLeadsBackToItsPage(t *testing.T) {
 	wantChanges(t, app, 2)
 }
 
+func TestTheBackButtonLeadsToTheFormThatWasSent(t *testing.T) {
+	t.Parallel()
+	app, b := emptyShop(t, access.Config{})
+	app.SetState(cart("ada"), "total", values.Int, encoded(t, values.Int, "1"))
+	pay := func() {
+		b.fill("type", values.String, "value", "100")
+		b.press("Send")
+		b.shows("Done:")
+	}
+	b.visit("/message?" + ada)
+	pay()
+	b.do(chromedp.Evaluate[chromedp.Void]("void setTimeout(() => history.back())"))
+	b.until("location.pathname === '/message' && document.readyState === 'complete'")
+	pay()
+	wantChanges(t, app, 1)
+	b.shows("counts once")
+	b.press("Send a message")
+	pay()
+	wantChanges(t, app, 2)
+}
+
 func TestAnErrorReturnsTheFormWithItsInput(t *testing.T) {
 	t.Parallel()
 	app, b := emptyShop(t, tokens(t))

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -181,9 +182,12 @@ func addAStateThatExists(b *browser) {
 }
 
 func bringBackTheStatesBesideAMap(b *browser) {
-	b.pay("ada", "20")
-	b.hasTotal("ada", 120)
-	b.awaitPage("/address?"+ada, `page.querySelectorAll('#calls button').length >= 2`)
+	id := strings.Repeat("customer-", 10) // which must not push the way back out of the note
+	b.pay(id, "100")
+	b.hasTotal(id, 100)
+	b.pay(id, "20")
+	b.hasTotal(id, 120)
+	b.awaitPage("/address?function=shop/cart&id="+id, `page.querySelectorAll('#calls button').length >= 2`)
 	b.follow(chromedp.Evaluate[chromedp.Void](`void setTimeout(() => [...document.querySelectorAll('#calls button')].at(-1).click())`))
 	b.shows("paid cannot be brought back: it is a map")
 	b.press("Continue")
@@ -193,5 +197,6 @@ func bringBackTheStatesBesideAMap(b *browser) {
 	b.do(chromedp.Evaluate[chromedp.Void](`document.querySelector('[name=state]').click()`))
 	b.press("Continue")
 	b.press("Do it")
-	b.hasTotal("ada", 100)
+	b.shows("undoes this")
+	b.hasTotal(id, 100)
 }

@@ -167,7 +167,7 @@ func (r *request) makeChange(form url.Values, c call) error {
 func (r *request) tell(form url.Values, done *changed, err error) error {
 	switch {
 	case err == nil:
-		return r.leadTo(ownPath(form.Get("back")), doneCookie, shownID(done.String()))
+		return r.leadTo(ownPath(form.Get("back")), doneCookie, done.String())
 	case formsOfValues[form.Get("action")] != nil:
 		return r.returnForm(form, err)
 	}

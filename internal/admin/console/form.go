@@ -46,18 +46,21 @@ func once(had string) string {
 	return cmp.Or(had, fmt.Sprintf("%d-%s", time.Now().Unix(), rand.Text()))
 }
 
-// formKey is the same each time that a form is sent with the same input. It is empty for a form without the field once.
+// formKey is the same each time that a form is sent with the same input. It is empty for a form without the field once. It leaves out the
+// confirmation, because the first sending may have changed what the second one is asked.
 func formKey(form url.Values) string {
 	seconds, _, _ := strings.Cut(form.Get("once"), "-")
 	shown, err := strconv.ParseInt(seconds, 10, 64)
 	if err != nil {
 		return ""
 	}
-	return adminapi.FormKey(time.Unix(shown, 0), form.Encode())
+	input := maps.Clone(form)
+	input.Del("sure")
+	return adminapi.FormKey(time.Unix(shown, 0), input.Encode())
 }
 
-// countedOnce serves a form that changes something. A form that is sent again leads where the first one has led. If it comes to another
-// worker, the API knows it by its key.
+// countedOnce serves a form that changes something. A form that is sent again leads where the first one has led, unless that has failed.
+// If it comes to another worker, the API knows it by its key.
 func countedOnce(serve func(*request, url.Values) error) func(*request) error {
 	return func(r *request) error {
 		if err := r.mayOperate(); err != nil {
@@ -73,15 +76,15 @@ func countedOnce(serve func(*request, url.Values) error) func(*request) error {
 		}
 		// At the second click a browser drops its first request, whose answer it now waits for.
 		r.http = r.http.WithContext(context.WithoutCancel(r.http.Context()))
-		leadsOn := func(status int) bool { return status == http.StatusSeeOther }
-		a, isFirst := r.s.forms.Answer(fmt.Sprintf("%q %s %s", r.caller.Name, r.http.URL.Path, r.formKey), leadsOn, func(w http.ResponseWriter) {
-			first := *r
+		first := *r
+		isDone := func(status int) bool { return status == http.StatusSeeOther && first.problem == "" }
+		a, isFirst := r.s.forms.Answer(fmt.Sprintf("%q %s %s", r.caller.Name, r.http.URL.Path, r.formKey), isDone, func(w http.ResponseWriter) {
 			first.w = w
 			if err := serve(&first, form); err != nil {
 				first.refuse(err)
 			}
 		})
-		if !isFirst && leadsOn(a.Status) {
+		if !isFirst && a.Status == http.StatusSeeOther {
 			setCookie(a, r.http, againCookie, "yes")
 		}
 		a.Send(r.w)
@@ -91,6 +94,9 @@ func countedOnce(serve func(*request, url.Values) error) func(*request) error {
 
 // leadTo ends a form with the way to a page, which shows the note of a cookie.
 func (r *request) leadTo(path, noteCookie, note string) error {
+	if noteCookie == problemCookie {
+		r.problem = note
+	}
 	setCookie(r.w, r.http, noteCookie, wording.Cut(note, longestNote))
 	http.Redirect(r.w, r.http, path, http.StatusSeeOther)
 	return nil

@@ -76,6 +76,13 @@ function next() {
 // The second click of a double click would send a confirmation again, before the first one can be seen.
 document.addEventListener('click', event => { if (event.detail > 1 && event.target.name === 'sure') event.preventDefault() })
 
+// The Back button loads a form anew, and the browser puts its input back. It has to be the same form too, or it would count twice.
+const once = document.querySelector('form.edit [name=once]')
+if (once) {
+  if (performance.getEntriesByType('navigation')[0]?.type === 'back_forward' && history.state?.once) once.value = history.state.once
+  history.replaceState({ once: once.value }, '')
+}
+
 // The command console prints a link with a token.
 const linked = new URLSearchParams(location.hash.slice(1)).get('token')
 const login = document.querySelector('form.login')
