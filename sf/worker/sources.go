@@ -76,10 +76,8 @@ func mainFile() string {
 }
 
 // mayLoseLinkerFlags reports whether a rebuild may lack the -ldflags of the first build. Go does not
-// record them beside -trimpath.
-func (s *sources) mayLoseLinkerFlags() bool {
-	return slices.Contains(s.flags, "-trimpath=true") && !strings.Contains(os.Getenv("GOFLAGS"), "-ldflags")
-}
+// record them beside -trimpath, and those in GOFLAGS need not be the ones that it had.
+func (s *sources) mayLoseLinkerFlags() bool { return slices.Contains(s.flags, "-trimpath=true") }
 
 func (s *sources) goCommand(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "go", slices.Concat(args, s.flags, []string{s.mainPackage})...)
@@ -131,7 +129,7 @@ func (s *sources) watch(ctx context.Context, log *slog.Logger, rebuild func()) {
 		return
 	}
 	if s.mayLoseLinkerFlags() {
-		log.Warn("after -trimpath, dev cannot know the -ldflags of the program, so a rebuild has none: if it needs some, put them into GOFLAGS")
+		log.Warn("after -trimpath, dev cannot know the -ldflags of the program, so a rebuild has only those in GOFLAGS")
 	}
 	built := stampsOf(paths)
 	log.Info("the program is rebuilt when a source file is saved", "files", len(built))

@@ -38,10 +38,10 @@ func TestARebuildAsksGitOnlyIfTheFirstBuildDid(t *testing.T) {
 
 func TestLinkerFlagsAreUnknownAfterTrimpath(t *testing.T) {
 	trimmed := sourcesOf(&debug.BuildInfo{Path: "shop", Settings: []debug.BuildSetting{{Key: "-trimpath", Value: "true"}}}, "")
-	for flags, want := range map[string]bool{"": true, "-ldflags=-w": false} {
+	for _, flags := range []string{"", "-ldflags=-w"} {
 		t.Setenv("GOFLAGS", flags)
-		if trimmed.mayLoseLinkerFlags() != want || sourcesOf(&debug.BuildInfo{Path: "shop"}, "").mayLoseLinkerFlags() {
-			t.Errorf("with GOFLAGS=%s, only a trimmed program may lose them, and it must report %t", flags, want)
+		if !trimmed.mayLoseLinkerFlags() || sourcesOf(&debug.BuildInfo{Path: "shop"}, "").mayLoseLinkerFlags() {
+			t.Errorf("with GOFLAGS=%s, a trimmed program may lose them, and no other", flags)
 		}
 	}
 }
