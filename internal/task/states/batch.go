@@ -246,6 +246,15 @@ func (b *Batch) UncommittedBytes() (n int) {
 	return n
 }
 
+// UncommittedBytes is what Batch.UncommittedBytes would be for a call of the address that began now.
+func (st *Backend) UncommittedBytes(a protocol.Address) (n int) {
+	for _, spec := range st.Registry.States(a.Type) {
+		row, _ := st.rows.Uncommitted(rows.ValueKey(a, spec.Name))
+		n += len(row)
+	}
+	return n
+}
+
 // DropStored lets go of the values that Complete has read from the store, until ReadDropped.
 func (b *Batch) DropStored() {
 	for i := range b.states {

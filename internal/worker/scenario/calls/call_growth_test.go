@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/worker"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/lab"
 	"github.com/statefun-kafka/statefun-kafka/test/harness/virtual"
 )
@@ -44,6 +45,48 @@ func TestCallsWithLargeStatesWaitForMemoryWhileOthersGoOn(t *testing.T) {
 		if g.Held() != fitting {
 			t.Errorf("%d calls hold their states", g.Held())
 		}
+		g.Open()
+		for i := range ids {
+			l.Expect(fmt.Sprint("k", i), fmt.Sprint(stateBytes))
+		}
+	})
+}
+
+func TestOnlyAddressesWithLargeUncommittedStatesWaitForTheCommit(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		const ids, stateBytes, fitting = 20, 200_000, 10 // in 2 MiB
+		g := lab.NewGate()
+		hang := g.Hanging(func(string) bool { return true }, func(_ context.Context, call *lab.Call, r *lab.Reply) error {
+			r.Egress("test/out", "out", call.Target.ID, fmt.Sprint(strings.Count(string(call.States["count"]), "x")))
+			return nil
+		})
+		l := lab.New(t, lab.Setting{Partitions: 1, Module: lab.Limited("readBudget: 2MiB")}, func(ctx context.Context, call *lab.Call, r *lab.Reply) error {
+			switch string(call.Arguments[0]) {
+			case "ask":
+				return hang(ctx, call, r)
+			case "fill":
+				r.Set("count", strings.Repeat("x", stateBytes))
+				r.Send(call.Target, "ask")
+				return nil
+			}
+			return lab.Echo(ctx, call, r)
+		})
+		inFlight := func() (n int) {
+			l.Loop(func(w *worker.Owners) { n = w.Dispatcher.Flight() })
+			return n
+		}
+		l.Up()
+		l.Settled()
+		_, release := l.BlockEndTxn(nil)
+		l.PutMany("in", 0, ids, func(i int) (string, string) { return fmt.Sprint("k", i), "fill" })
+		l.Until("the budget is used", func() bool { return g.Held() >= fitting })
+		time.Sleep(3 * time.Second) // The limit of calls rises while they hang.
+		if n := inFlight(); n != fitting+1 {
+			t.Errorf("%d calls hold uncommitted states", n)
+		}
+		release()
+		l.Put("in", 0, "small", "r0")
+		l.Expect("small", "1:r0")
 		g.Open()
 		for i := range ids {
 			l.Expect(fmt.Sprint("k", i), fmt.Sprint(stateBytes))
