@@ -10,6 +10,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -29,6 +30,15 @@ type Request struct {
 	Attempt   int             `json:"attempt"`
 	Tag       string          `json:"tag"`
 	Arguments json.RawMessage `json:"arguments"`
+}
+
+// Epoch counts the retries of the request's run. The tag is RUN.INDEX.EPOCH.ROUND, or RUN.INDEX if the
+// last two are 0.
+func (r *Request) Epoch() string {
+	if parts := strings.Split(r.Tag, "."); len(parts) > 2 {
+		return parts[2]
+	}
+	return "0"
 }
 
 // A Stop cancels the attempt with its key and its tag.

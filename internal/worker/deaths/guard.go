@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/lifecycle"
 )
@@ -203,6 +204,25 @@ func (g *Guard) Forget() {
 			}
 		}
 	}
+}
+
+// Retry urges the steps of a workflow, or the values for a sink, that wait because they may have killed
+// a worker. It returns their number, and a dry run only counts them. Calls tell of a retry themselves.
+func (g *Guard) Retry(fn protocol.TypeName, dryRun bool) (urged int) {
+	name := fn.String()
+	for _, p := range g.partitions {
+		for _, n := range p.Notes {
+			if n.Function != name || n.Kills == 0 || n.Open {
+				continue
+			}
+			urged++
+			if !dryRun {
+				n.urge()
+				p.change()
+			}
+		}
+	}
+	return urged
 }
 
 // Hindrances reports repeated deaths.

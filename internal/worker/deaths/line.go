@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/wording"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/failures"
 	"github.com/statefun-kafka/statefun-kafka/internal/worker/lifecycle"
 )
@@ -19,21 +20,20 @@ const (
 	mostNotes = 1024
 	// longestHold is how long other work waits for a trial at most, and again before it.
 	longestHold = 5 * time.Second
-	// verdictLasts lets work go on in the end that has killed for a reason outside the program.
-	verdictLasts = 24 * time.Hour
 )
 
 var (
 	errSuspect = errors.New("a worker has died while this ran, so it waits to run again alone")
 	errLeft    = errors.New("its partition has left the worker")
-	errKills   = fmt.Errorf("%w %d times, and does not run again until the program changes, or for a day", failures.ErrKills, killsToFail)
+	errKills   = fmt.Errorf("%w %d times: deploy a fix, or remove the cause and retry it", failures.ErrKills, killsToFail)
 )
 
-// Work is a call of a function, or an attempt of a step.
+// Work is a call of a function, an attempt of a step, or a delivery to a sink.
 type Work struct {
 	Partition int32
 	Address   protocol.Address
-	Step      string // the name and the idempotency key of a step
+	Step      string // the name and the idempotency key of a step, or the id of a delivery
+	Epoch     string // changes when the run of the step is retried
 	Messages  int
 	First     []byte // the first message
 	IsUrged   bool   // an operator has asked for this retry
@@ -49,6 +49,11 @@ type Work struct {
 	key   uint64
 	note  *note     // that it has opened, or nil
 	began time.Time // zero: it waits
+}
+
+// withAdvice adds the command that gives the work its trial at once.
+func (w *Work) withAdvice(why error) error {
+	return fmt.Errorf("%w (while it waits, use: statefun-kafka retry --function %s)", why, wording.ShellWord(w.Address.Type.String()))
 }
 
 // line is the work that has asked, and has not ended.
@@ -102,19 +107,25 @@ func (g *Guard) Ask(w *Work) {
 	}
 	n.asked = now
 	if message := digestOf(w.First); message != n.Message {
-		n.Message, n.Kills = message, 0
+		n.Message, n.Kills, n.Verdict, n.IsUrged = message, 0, 0, false
 	}
-	if n.Kills >= killsToFail && (w.IsUrged || now.Sub(n.Killed) > verdictLasts || !slices.Contains(n.Programs, g.Program())) {
-		n.Kills = killsToFail - 1
+	if w.IsUrged || w.Epoch != n.Epoch {
+		n.Epoch = w.Epoch
+		n.urge()
+	}
+	if n.Kills >= killsToFail {
+		n.review(now, g.Program())
 	}
 	switch {
+	case n.IsUrged:
+		g.suspects = append(g.suspects, w)
 	case n.Kills >= killsToFail:
-		if w.Fail(errKills) {
+		if w.Fail(w.withAdvice(errKills)) {
 			delete(w.of.Notes, w.key)
 			w.of.change()
 		}
 	case n.Kills > 0 && now.Before(n.due):
-		w.Postpone(errSuspect, n.due.Add(time.Millisecond)) // A retry is stored to the millisecond, and must not come early.
+		w.Postpone(w.withAdvice(errSuspect), n.due.Add(time.Millisecond)) // A retry is stored to the millisecond, and must not come early.
 	default:
 		g.suspects = append(g.suspects, w)
 	}
@@ -187,6 +198,8 @@ func (g *Guard) nextTrial(now time.Time) (again time.Time) {
 		n.addProgram(g.Program())
 		g.excuseRunning()
 		g.Log.Warn("a message or a step may have killed a worker, and now runs alone", "address", w.Address.String(), "step", w.Step, "kills", n.Kills)
+	} else if n.Window == longestWindow { // Code that takes longer to kill gets no verdict, so only this line names it.
+		g.Log.Warn("a slow message or step was running at several deaths, and begins again", "address", w.Address.String(), "step", w.Step)
 	}
 	g.suspects, g.trial, w.Messages = g.suspects[1:], w, 1
 	g.openNote(w, n)
@@ -221,7 +234,10 @@ func (g *Guard) endTrial() {
 }
 
 func (g *Guard) openNote(w *Work, n *note) {
-	n.Open, n.Lived, n.work, w.note = true, 0, w, n
+	n.Open, n.Lived, n.Epoch, n.work, w.note = true, 0, w.Epoch, w, n
+	if w.Step != "" {
+		n.Function = w.Address.Type.String()
+	}
 	w.of.Notes[w.key], g.open[w], g.noted = n, true, append(g.noted, w)
 	w.of.change()
 }

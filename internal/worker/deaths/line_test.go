@@ -19,8 +19,10 @@ func (*storedRow) Touch()                       {}
 // owner plays the loop of a worker with two partitions.
 type owner struct {
 	*Guard
-	t    *testing.T
-	rows [2]storedRow
+	t      *testing.T
+	rows   [2]storedRow
+	posts  chan func()
+	failed int // how much work
 }
 
 // newOwner has taken over suspects in partition 0 from a worker that has ended cleanly.
@@ -29,14 +31,14 @@ func newOwner(t *testing.T, suspects map[string]*note) *owner {
 	for id, n := range suspects {
 		n.Messages, n.Message, r.Notes[keyOf(protocol.Address{ID: id}, "")] = 1, digestOf(nil), n
 	}
-	o := &owner{t: t, rows: [2]storedRow{r.row()}}
+	o := &owner{t: t, rows: [2]storedRow{r.row()}, posts: make(chan func())}
 	o.start(time.Now())
 	return o
 }
 
 // start begins a new process, so the one before has died. Then it waits until all suspects are due.
 func (o *owner) start(now time.Time) {
-	o.Guard = New(Config{State: lifecycle.New(o.t.Context(), nil), Log: slog.New(slog.DiscardHandler), Program: func() string { return "" }})
+	o.Guard = New(Config{State: lifecycle.New(o.t.Context(), o.posts), Log: slog.New(slog.DiscardHandler), Program: func() string { return "" }})
 	o.State.SetNow(now)
 	for id := range int32(len(o.rows)) {
 		if err := o.Open(id, &o.rows[id]); err != nil {
@@ -60,6 +62,7 @@ func (o *owner) pass(d time.Duration) {
 
 func (o *owner) ask(partition int32, id string) *Work {
 	w := &Work{Partition: partition, Address: protocol.Address{ID: id}, Messages: 1, Begin: func(int) bool { return true }, Postpone: func(error, time.Time) {}}
+	w.Fail = func(error) bool { o.failed++; return false }
 	o.Ask(w)
 	o.step()
 	return w
@@ -122,5 +125,31 @@ func TestWorkDoesNotWaitForATrialWhosePartitionHasGoneWithAnAbort(t *testing.T) 
 	o.step()
 	if other.began.IsZero() && !o.AwaitsCommit() {
 		t.Error("other work waits, and no commit will come")
+	}
+}
+
+func TestAVerdictEndsByItselfAndLastsLongerEachTime(t *testing.T) {
+	o := newOwner(t, map[string]*note{"exits": {Window: firstWindow, Kills: killsToFail, Killed: time.Now(), Programs: []string{""}}})
+	for i, lasts := range []time.Duration{15 * time.Minute, time.Hour, 4 * time.Hour, 16 * time.Hour, 24 * time.Hour, 24 * time.Hour} {
+		o.pass(lasts - time.Minute)
+		if o.ask(0, "exits"); o.failed != i+1 {
+			t.Fatalf("verdict %d has not lasted for %s", i+1, lasts)
+		}
+		o.pass(time.Minute)
+		o.await(o.ask(0, "exits"))
+		o.start(o.State.Now())
+	}
+}
+
+func TestAPostponedStepAsksAgainSoonEnoughForARetry(t *testing.T) {
+	o, run := newOwner(t, nil), protocol.Address{ID: "slow"}
+	o.partitions[0].Notes[keyOf(run, "work k")] = &note{
+		Window: longestWindow, Kills: 1, Message: digestOf(nil), Epoch: "0", due: o.State.Now().Add(longestWait * longestWindow),
+	}
+	o.watches.Store(true)
+	go func() { (<-o.posts)() }()
+	instead, _ := o.AdmitStep(t.Context(), 0, run, []byte(`{"step":"work","key":"k"}`))
+	if pause, isBusy := instead.Pause(); !isBusy || pause != longestPause {
+		t.Errorf("the step is told %+v", instead)
 	}
 }

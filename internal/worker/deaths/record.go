@@ -1,15 +1,10 @@
 package deaths
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"io"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/state"
@@ -29,6 +24,10 @@ const (
 	shortestWait, longestWait = 8, 40
 	mostMisses                = 2
 
+	// A verdict ends by itself, because the cause may lie outside the program, as when it exits while its
+	// database is down. Each further trial may cost a death, so each verdict lasts four times as long.
+	firstVerdict, longestVerdict = 15 * time.Minute, 24 * time.Hour
+
 	// inARow is the longest time between two deaths that are counted together.
 	inARow = 10 * time.Minute
 	// mostPrograms bounds the programs that a note remembers.
@@ -45,7 +44,7 @@ type record struct {
 	Notes  map[uint64]*note `json:"notes,omitempty"` // by Work.key
 }
 
-// A note is about the calls of an address, or about the attempts of one step of a run.
+// A note is about the calls of an address, the attempts of one step of a run, or one value for a sink.
 type note struct {
 	Messages int           `json:"messages"`         // that are not cleared yet
 	Open     bool          `json:"open,omitempty"`   // the code may be running, and a death counts for it
@@ -58,12 +57,31 @@ type note struct {
 	Misses   int       `json:"misses,omitempty"`
 	Programs []string  `json:"programs,omitempty"` // in which it has had a trial after its first kill
 
+	Verdict  time.Duration `json:"verdict,omitempty"`  // how long the next one lasts; 0: firstVerdict
+	IsUrged  bool          `json:"urged,omitempty"`    // see urge
+	Function string        `json:"function,omitempty"` // the workflow or the sink; empty for calls
+	Epoch    string        `json:"epoch,omitempty"`    // see Work.Epoch
+
 	work  *Work     // that has opened it
 	asked time.Time // when its work came last
 	due   time.Time // when a suspect with a kill may have its trial
 }
 
 func (n *note) isSuspect() bool { return n != nil && n.Window > 0 }
+
+// urge gives a suspect with a kill its next trial at once. Whoever has asked for it knows that moment,
+// and may well restart the worker next. So the trial can clear the suspect, but adds no kill.
+func (n *note) urge() { n.IsUrged = n.Kills > 0 }
+
+// review gives a suspect another trial if its verdict has ended, or was about other programs.
+func (n *note) review(now time.Time, program string) {
+	lasts := max(n.Verdict, firstVerdict)
+	if now.Sub(n.Killed) > lasts {
+		n.Kills, n.Verdict = killsToFail-1, min(4*lasts, longestVerdict)
+	} else if !slices.Contains(n.Programs, program) {
+		n.Kills = killsToFail - 1
+	}
+}
 
 // died draws the conclusions from the death of the record's owner.
 func (r *record) died(now time.Time) {
@@ -77,11 +95,14 @@ func (r *record) died(now time.Time) {
 			n.Window = firstWindow
 		case n.Open && n.Lived > 0: // It has run for less than twice as long, so the next window has room to spare.
 			n.Window, n.Kills = min(3*n.Lived, longestWindow), 0
+		case n.Open && n.IsUrged:
+			n.Killed = now
 		case n.Open:
 			n.Kills, n.Killed = n.Kills+1, now
 		case n.Kills > 0:
 			n.Misses = min(n.Misses+1, mostMisses)
 		}
+		n.IsUrged = n.IsUrged && !n.Open
 	}
 }
 
@@ -132,19 +153,3 @@ func (r *record) row() []byte {
 	text, _ := json.Marshal(r) // It has no type that could fail.
 	return state.AppendValue(nil, state.Value{Type: rowType, Bytes: text})
 }
-
-// Executable identifies the program of this process. Its first call reads the whole file, which only
-// a worker does that has a suspect with a kill.
-var Executable = sync.OnceValue(func() string {
-	path, _ := os.Executable()
-	file, err := os.Open(path)
-	if err != nil {
-		return "unknown"
-	}
-	defer file.Close()
-	digest := sha256.New()
-	if _, err := io.Copy(digest, file); err != nil {
-		return "unknown"
-	}
-	return hex.EncodeToString(digest.Sum(nil)[:8])
-})

@@ -31,6 +31,8 @@ type Config struct {
 	Reserved    []string // the topics that no function may write to
 	// Own describes the application's cluster, which an egress may reach under another address.
 	Own func() outbox.OwnCluster
+	// GuardSink stands before the program's code, which may kill the process.
+	GuardSink func(partition int32, id protocol.TypeName, t outbox.Target) outbox.Target
 
 	State       *lifecycle.State
 	Partitions  *partitions.View
@@ -56,7 +58,11 @@ func NewOutbox(config Config) *outbox.Partitions {
 	destinations := map[string]outbox.Destination{}
 	for _, d := range c.List {
 		if d.egress == nil {
-			destinations[d.sink.ID.String()] = outbox.Destination{Open: func() (outbox.Target, error) { return d.target, nil }, Shown: true, Retries: c.Retries}
+			destinations[d.sink.ID.String()] = outbox.Destination{
+				Open:    func() (outbox.Target, error) { return d.target, nil },
+				ForLane: func(partition int32, t outbox.Target) outbox.Target { return c.GuardSink(partition, d.sink.ID, t) },
+				Shown:   true, Retries: c.Retries,
+			}
 			continue
 		}
 		destinations[d.egress.ID.String()] = outbox.Destination{

@@ -3,9 +3,11 @@ package operate
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/control"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/module"
 	"github.com/statefun-kafka/statefun-kafka/router"
 )
 
@@ -25,7 +27,7 @@ func (c *Control) ChangeFunction(ctx context.Context, fn protocol.TypeName, chan
 }
 
 func (c *Control) changeFunction(fn protocol.TypeName, o *control.FunctionChange) (done string, err error) {
-	if _, served := c.app.Router.Endpoint(fn); !served {
+	if _, served := c.app.Router.Endpoint(fn); !served && (o.Action != control.FunctionRetry || !c.isSink(fn)) {
 		return "", fmt.Errorf("%w: no endpoint of the module serves %s", control.ErrNotFound, fn)
 	}
 	for _, p := range c.loop.Partitions() {
@@ -42,9 +44,15 @@ func (c *Control) changeFunction(fn protocol.TypeName, o *control.FunctionChange
 	case control.FunctionPause, control.FunctionResume:
 		return c.pauseFunction(fn, o)
 	case control.FunctionRetry:
-		return control.SayRetried(c.parts.Failures.RetryFunction(fn, o.DryRun, c.loop.Now()), fn), nil
+		retried := c.parts.Failures.RetryFunction(fn, o.DryRun, c.loop.Now()) + c.parts.RetrySuspects(fn, o.DryRun)
+		return control.SayRetried(retried, fn), nil
 	}
 	return "", fmt.Errorf("%w: there is no action %q", control.ErrInvalid, o.Action)
+}
+
+func (c *Control) isSink(id protocol.TypeName) bool {
+	m, _ := c.worker.Module()
+	return slices.ContainsFunc(m.Sinks, func(s module.Sink) bool { return s.ID == id })
 }
 
 // pauseFunction pauses or resumes a function in all partitions of this worker. It is no error if it was so before: a change may be

@@ -88,6 +88,8 @@ type Parts struct {
 	Tables     func() []string       // returns the tables for which other topics wait
 	Notes      func() []control.Note // returns what operators should know, although the worker works
 	Holdups    func() control.Holdups
+	// RetrySuspects is deaths.Guard.Retry.
+	RetrySuspects func(fn protocol.TypeName, dryRun bool) int
 }
 
 // ModuleVersion is another version of the module on its way into the worker.

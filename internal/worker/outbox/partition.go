@@ -40,6 +40,8 @@ type Needs struct {
 type Destination struct {
 	// Open returns its target. It is called once, when there is the first row.
 	Open func() (Target, error)
+	// ForLane returns what the lane of a partition uses in place of that target. It may be nil.
+	ForLane func(partition int32, t Target) Target
 	// NewDeliverer returns the Deliverer for the rows of a partition, in place of Open and a Lane. Such a target has a limit of its own.
 	NewDeliverer func(Config) Deliverer
 	// Cluster is the address of an egress' cluster; empty: it is a sink.
@@ -283,6 +285,9 @@ func (p *Partition) openLane(name string, b *box) error {
 		switch {
 		case open != nil:
 			target, newDeliverer = open, func(c Config) Deliverer { return NewLane(c) }
+			if forLane := all.Destinations[name].ForLane; forLane != nil {
+				target = forLane(p.id, open)
+			}
 		case err != nil || len(b.marks) == 0:
 			return err
 		default:
