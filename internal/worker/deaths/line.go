@@ -188,7 +188,10 @@ func (g *Guard) nextTrial(now time.Time) (again time.Time) {
 	if !n.isSuspect() { // A call from before an abort has cleared it.
 		n = &note{Messages: 1, Window: firstWindow}
 	}
-	if n.Kills > 0 {
+	switch {
+	case n.IsUrged: // A death would prove nothing, so other work need not stand still.
+		g.excuseRunning()
+	case n.Kills > 0:
 		if g.quietSince.IsZero() {
 			g.quietSince = now
 		}
@@ -198,7 +201,7 @@ func (g *Guard) nextTrial(now time.Time) (again time.Time) {
 		n.addProgram(g.Program())
 		g.excuseRunning()
 		g.Log.Warn("a message or a step may have killed a worker, and now runs alone", "address", w.Address.String(), "step", w.Step, "kills", n.Kills)
-	} else if n.Window == longestWindow { // Code that takes longer to kill gets no verdict, so only this line names it.
+	case n.Window == longestWindow: // Code that takes longer to kill gets no verdict, so only this line names it.
 		g.Log.Warn("a slow message or step was running at several deaths, and begins again", "address", w.Address.String(), "step", w.Step)
 	}
 	g.suspects, g.trial, w.Messages = g.suspects[1:], w, 1

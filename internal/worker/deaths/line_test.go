@@ -153,3 +153,12 @@ func TestAPostponedStepAsksAgainSoonEnoughForARetry(t *testing.T) {
 		t.Errorf("the step is told %+v", instead)
 	}
 }
+
+func TestOtherWorkDoesNotWaitForATrialThatAnOperatorHasAskedFor(t *testing.T) {
+	o := newOwner(t, map[string]*note{"retried": {Window: firstWindow, Kills: 1, IsUrged: true}})
+	retried, other := o.ask(0, "retried"), o.ask(1, "other")
+	o.commit()
+	if retried.began.IsZero() || other.began.IsZero() {
+		t.Errorf("the trial has begun at %v, and the other work at %v", retried.began, other.began)
+	}
+}

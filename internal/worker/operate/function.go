@@ -27,7 +27,7 @@ func (c *Control) ChangeFunction(ctx context.Context, fn protocol.TypeName, chan
 }
 
 func (c *Control) changeFunction(fn protocol.TypeName, o *control.FunctionChange) (done string, err error) {
-	if _, served := c.app.Router.Endpoint(fn); !served && (o.Action != control.FunctionRetry || !c.isSink(fn)) {
+	if _, served := c.app.Router.Endpoint(fn); !served && (o.Action != control.FunctionRetry || !hasSink(c.worker, fn)) {
 		return "", fmt.Errorf("%w: no endpoint of the module serves %s", control.ErrNotFound, fn)
 	}
 	for _, p := range c.loop.Partitions() {
@@ -50,8 +50,8 @@ func (c *Control) changeFunction(fn protocol.TypeName, o *control.FunctionChange
 	return "", fmt.Errorf("%w: there is no action %q", control.ErrInvalid, o.Action)
 }
 
-func (c *Control) isSink(id protocol.TypeName) bool {
-	m, _ := c.worker.Module()
+func hasSink(w Worker, id protocol.TypeName) bool {
+	m, _ := w.Module()
 	return slices.ContainsFunc(m.Sinks, func(s module.Sink) bool { return s.ID == id })
 }
 
