@@ -22,26 +22,34 @@ const (
 	clockMargin = 10 * time.Minute
 )
 
-// commitOnce is commit for a change in a partition that a form may have asked for before.
-func (c *Control) commitOnce(ctx context.Context, partition int32, form control.Form, entry *control.AuditEntry, r *Request) (control.Committed, error) {
-	if entry == nil || form.Key == "" {
-		return c.commit(ctx, entry, r)
+// formChange is a change in a partition that a form may have asked for before.
+type formChange struct {
+	c         *Control
+	partition int32
+	form      control.Form
+}
+
+// commit is that of Control, unless the audit has the form.
+func (f formChange) commit(ctx context.Context, entry *control.AuditEntry, r *Request) (control.Committed, error) {
+	if entry == nil || f.form.Key == "" {
+		return f.c.commit(ctx, entry, r)
 	}
-	entry.Form = form.Key
-	return c.commitUnlessFound(ctx, partition, func() (*control.AuditEntry, error) { return c.findForm(ctx, form) }, entry, r)
+	entry.Form = f.form.Key
+	return f.commitUnlessFound(ctx, f.find, entry, r)
 }
 
 // commitUnlessFound owns the partition from before the search until the change. A former owner may commit until it is fenced, which it is only
 // once the partition runs here, so an earlier search could miss its change.
-func (c *Control) commitUnlessFound(
-	ctx context.Context, partition int32, find func() (*control.AuditEntry, error), entry *control.AuditEntry, r *Request,
+func (f formChange) commitUnlessFound(
+	ctx context.Context, find func(context.Context) (*control.AuditEntry, error), entry *control.AuditEntry, r *Request,
 ) (done control.Committed, err error) {
+	c, partition := f.c, f.partition
 	var epoch any
 	asked := c.ask(ctx, func() { _, epoch, err = c.loop.Owned(partition) })
 	if err := errors.Join(asked, err); err != nil {
 		return done, err
 	}
-	made, err := find()
+	made, err := find(ctx)
 	if err != nil {
 		return done, fmt.Errorf("%w, because the audit does not tell whether this form was sent before: %w", control.ErrNotWritten, err)
 	}
@@ -58,8 +66,9 @@ func (c *Control) commitUnlessFound(
 	return c.commit(ctx, entry, r)
 }
 
-// findForm returns the change that a form has made, or nil. It waits for open transactions, because they hide the changes behind them.
-func (c *Control) findForm(ctx context.Context, form control.Form) (*control.AuditEntry, error) {
+// find returns the change that the form has made, or nil. It waits for open transactions, because they hide the changes behind them.
+func (f formChange) find(ctx context.Context) (*control.AuditEntry, error) {
+	c, form := f.c, f.form
 	ctx, cancel := context.WithTimeout(ctx, formSearch)
 	defer cancel()
 	search := cluster.Search{Topic: topics.AuditName(c.app.ID), From: form.Shown.Add(-clockMargin), Oldest: true, Limit: 1}

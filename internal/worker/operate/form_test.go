@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"context"
 	"errors"
 	"testing"
 
@@ -27,12 +28,12 @@ func TestAFormIsMadeOnlyIfNobodyElseCouldCommitItSinceItsSearch(t *testing.T) {
 		c, s := operated(t)
 		loop, made := &takingOver{s, before}, false
 		c.loop = loop
-		find := func() (*control.AuditEntry, error) {
+		find := func(context.Context) (*control.AuditEntry, error) {
 			loop.epoch = 2
 			return nil, nil
 		}
 		r := &Request{free: func() bool { return true }, apply: func() (string, error) { made = true; return "", nil }}
-		_, err := c.commitUnlessFound(t.Context(), 0, find, &control.AuditEntry{Action: "send"}, r)
+		_, err := formChange{c: c}.commitUnlessFound(t.Context(), find, &control.AuditEntry{Action: "send"}, r)
 		if !errors.Is(err, want) || made != (want == nil) {
 			t.Errorf("from epoch %d to 2, made is %t: %v", before, made, err)
 		}

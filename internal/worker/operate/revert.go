@@ -87,7 +87,8 @@ func (c *Control) Revert(ctx context.Context, a protocol.Address, to time.Time, 
 		}
 	}
 	partition := c.partitionOf(a)
-	done, err = c.commitOnce(ctx, partition, by.Form, entry, &Request{free: func() bool { return c.isFree(partition, a, &r.Change) }, apply: r.apply})
+	free := func() bool { return c.isFree(partition, a, &r.Change) }
+	done, err = formChange{c, partition, by.Form}.commit(ctx, entry, &Request{free: free, apply: r.apply})
 	done.Partition = partition
 	return done, err
 }
