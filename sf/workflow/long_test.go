@@ -46,7 +46,8 @@ func (m *Marathon) Run(ctx *workflow.Context, l Load) error {
 func bear[T any](ctx *workflow.Context, l Load, start func(i int64) *workflow.Future[T]) error {
 	var futures []*workflow.Future[T]
 	for i := range int64(l.Count) {
-		if futures = append(futures, start(i)); !l.AtOnce {
+		futures = append(futures, start(i))
+		if !l.AtOnce {
 			_, _ = futures[i].Get(ctx)
 		}
 	}

@@ -87,7 +87,8 @@ func (a *address) open() error {
 		}
 	}
 	a.verified, a.pages = len(a.j.Steps), len(a.j.Pages)
-	if err = a.askForNextPage(); err != nil && a.kept != nil { // The run has not gone on, so the next attempt can use it.
+	err = a.askForNextPage()
+	if err != nil && a.kept != nil { // The run has not gone on, so the next attempt can use it.
 		a.Cache.put(a.kept, a.looked, head)
 		a.kept = nil
 	}

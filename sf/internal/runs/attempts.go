@@ -71,7 +71,8 @@ func (a *address) request(o *Op) error {
 		return a.finish(o.entry, a.at, o.giveUp(nil, otherValue, ""))
 	}
 	o.send(a.ctx)
-	if o.isStopped = false; a.run.isOver(o) {
+	o.isStopped = false
+	if a.run.isOver(o) {
 		l := a.lookup()
 		l.suspects, a.run.hasInterruption = append(l.suspects, o), true
 	}

@@ -96,7 +96,8 @@ func (l *lookup) timersUpTo(millis int64) []*Op {
 // sets such timers after later ones have fired.
 func (l *lookup) earlierDate(due int64) *Op {
 	l.catchUp()
-	if l.dates = fromFirstOpen(l.dates); len(l.dates) > 0 && l.dates[0].Due < due {
+	l.dates = fromFirstOpen(l.dates)
+	if len(l.dates) > 0 && l.dates[0].Due < due {
 		return l.dates[0]
 	}
 	return nil
@@ -154,7 +155,8 @@ func (l *lookup) mayBeOver() iter.Seq[*Op] {
 		l.suspects = nil
 		slices.SortFunc(suspects, func(a, b *Op) int { return a.Index - b.Index })
 		for i := 0; i < len(suspects) && l.endedBy == r.endings(); i++ {
-			if next = suspects[i].Index + 1; !yield(suspects[i]) {
+			next = suspects[i].Index + 1
+			if !yield(suspects[i]) {
 				return
 			}
 		}

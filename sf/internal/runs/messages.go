@@ -41,7 +41,8 @@ func (s *Scope) Send(way *Way, id string, message reflect.Value) *Op {
 	if o.err != nil {
 		return o
 	}
-	if o.field = way.Message.shortName(); r.lacksRoom(o) {
+	o.field = way.Message.shortName()
+	if r.lacksRoom(o) {
 		return o
 	}
 	kind, headers := kindSend, []string(nil)

@@ -38,7 +38,8 @@ func (l *lookup) status(signals int) status {
 		if !o.waitsForResult() {
 			continue
 		}
-		if count++; len(s.Waits) < mostWaits {
+		count++
+		if len(s.Waits) < mostWaits {
 			s.Waits = append(s.Waits, o.Name)
 		}
 	}
