@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
@@ -14,7 +15,7 @@ from .._codec.read import Reader
 from .._codec.round_trips import Check
 from .._codec.write import Unfit, exact_json, to_json, with_class_names, with_sorted_sets
 from .messages import Answer, Request, tag_reader
-from .types import Value, as_message, json_type, message_types
+from .types import Value, as_message, json_type, message_types, unfilled_reader
 
 if TYPE_CHECKING:
     from .app import App, Bound
@@ -54,6 +55,8 @@ def encode_message(message: Any, app: App, receiver: Bound | None) -> bytes:
 
 @lru_cache(maxsize=4096)
 def _reading(cls: Any) -> tuple[Check, Callable[[bytes], Any]]:
+    with suppress(TypeError, NameError):  # The other reader tries again at each use, and says why msgspec cannot read the class.
+        return Check(cls), unfilled_reader(cls)
     return Check(cls), json_type(cls.__name__, cls).decode
 
 

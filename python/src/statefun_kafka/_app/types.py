@@ -146,7 +146,12 @@ def json_type(name: str, annotation: Any) -> Type:
 
 def json_reader(annotation: Any) -> Callable[[bytes], Any]:
     """Reads JSON that this package has written."""
-    return filling(annotation, msgspec.json.Decoder(annotation, dec_hook=_model_from_json).decode)
+    return filling(annotation, unfilled_reader(annotation))
+
+
+def unfilled_reader(annotation: Any) -> Callable[[bytes], Any]:
+    """The same for a value that is only compared. A field that its JSON leaves out has the default of the class, which is equal."""
+    return msgspec.json.Decoder(annotation, dec_hook=_model_from_json).decode
 
 
 def is_record(annotation: Any) -> bool:
