@@ -15,8 +15,8 @@ const DueKey = "statefun.kafka/due"
 // MicrosKey is the header in which the Python SDK keeps the time of a message that is no whole millisecond, in microseconds since 1970.
 const MicrosKey = "statefun.kafka/micros"
 
-// TimerKey is the header with which the Python SDK marks a delayed message to another address of its program.
-const TimerKey = "statefun.kafka/timer"
+// OwnKey is the header with which the Python SDK marks a message that the class of its receiver has written.
+const OwnKey = "statefun.kafka/own"
 
 // lastDue is the last millisecond of the year 9999, after which a time has no form in JSON or in Python.
 const lastDue = 253_402_300_799_999

@@ -138,11 +138,11 @@ func partsOf(argument []byte) map[string]any {
 }
 
 // headersOf leaves out the trace, which a rehearsed call does not have, and the date, which is a part of its own. Times are compared in milliseconds.
-// The mark of a timer says nothing new, and recorded calls of 0.9.0 lack it.
+// The mark of a program's own message says nothing new, and recorded calls of 0.9.0 lack it.
 func headersOf(headers []protocol.KafkaHeader) map[string]any {
 	tree := map[string]any{}
 	for _, h := range headers {
-		if h.Key == protocol.TraceParent || h.Key == protocol.TraceState || h.Key == protocol.DueKey || h.Key == protocol.MicrosKey || h.Key == protocol.TimerKey {
+		if h.Key == protocol.TraceParent || h.Key == protocol.TraceState || h.Key == protocol.DueKey || h.Key == protocol.MicrosKey || h.Key == protocol.OwnKey {
 			continue
 		}
 		var value any

@@ -1,5 +1,6 @@
 """A stored value that no field takes is never dropped in silence."""
 
+from contextlib import ExitStack
 from dataclasses import dataclass, field, make_dataclass
 from datetime import timedelta
 from typing import Any, TypedDict
@@ -134,6 +135,73 @@ def test_a_record_that_an_address_forwards_to_itself_may_have_other_keys():
 
     kit = TestKit(app)
     kit.produce("in", {"cents": 5, "note": "x"}, key="ada")
+    assert [each.json() for each in kit.published("out")] == [5]
+
+
+def relay(cls, way):
+    """An application whose function or workflow t/last gets a Sum from another of its functions."""
+    app = sf.App("t")
+
+    @app.function
+    def first(ctx: sf.Context, message: cls) -> None:
+        ctx.reply(message) if ctx.caller else ctx.send("t/middle" if way == "forward" else "t/last", "b", message)
+
+    @app.function
+    def middle(ctx: sf.Context, message: cls) -> None:
+        ctx.forward("t/last", "b")
+
+    async def run(wf: Workflow, start: cls) -> None:
+        wf.publish("out", start.cents)
+
+    def call(ctx: sf.Context, message: cls) -> None:
+        ctx.publish("out", message.cents) if ctx.caller else ctx.send(first, "a", message)
+
+    app.workflow("last")(run) if way == "start" else app.function("last")(call)
+    return app
+
+
+def waiting_message(first, second, way):
+    kit = TestKit(relay(first, way))
+    with kit.hold("t/last"):
+        kit.send("t/first", "a", first(cents=5, points=7))
+        kit.deploy(relay(second, way))
+    return [each.json() for each in kit.published("out")]
+
+
+@pytest.mark.parametrize("make", [of_dataclass, of_struct, of_model])
+@pytest.mark.parametrize("way", ["send", "forward", "start"])
+def test_a_message_that_waits_through_a_deployment_loses_no_value(make, way):
+    with pytest.raises(ValueError, match=r"Sum\.points is stored"):
+        waiting_message(make("cents", "points"), make("cents", "bonus"), way)
+    assert waiting_message(make("cents", "points"), make("cents", __removed_keys__=["points"]), way) == [5]
+
+
+def test_a_reply_that_waits_through_a_deployment_loses_no_value():
+    kit = TestKit(relay(old := of_dataclass("cents", "points"), "reply"))
+    reply = ExitStack()
+    with kit.hold("t/first"):
+        kit.send("t/last", "b", old(5, 7))
+        reply.enter_context(kit.hold("t/last"))
+    kit.deploy(relay(of_dataclass("cents"), "reply"))
+    with pytest.raises(ValueError, match=r"Sum\.points is stored"):
+        reply.close()
+
+
+@pytest.mark.parametrize("way", ["wider class", "value", "forward"])
+def test_a_message_that_another_class_has_written_may_have_other_keys(way):
+    app, cls, wider = sf.App("t"), of_dataclass("cents"), of_dataclass("cents", "points")
+    value = sf.Value("t/Sum", b'{"cents":5,"points":7}')
+
+    @app.function
+    def last(ctx: sf.Context, message: cls) -> None:
+        ctx.publish("out", message.cents)
+
+    @app.function
+    def first(ctx: sf.Context, message: cls) -> None:
+        ctx.forward(last, "b") if way == "forward" else ctx.send(last, "b", value if way == "value" else wider(5, 7))
+
+    kit = TestKit(app)
+    kit.send(first, "a", value)
     assert [each.json() for each in kit.published("out")] == [5]
 
 

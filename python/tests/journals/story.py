@@ -13,6 +13,7 @@ from statefun_kafka._wire.protobuf import address, fields, function_head, header
 from statefun_kafka.testing._answer import read_answer, read_value, write_call
 
 FOLDER = Path(__file__).parent / "stories"
+_OWN = "statefun.kafka/own"  # Neither the releases nor Go set this header.
 NAMES = sorted(each.stem for each in FOLDER.glob("*.txt"))
 ADDRESS = "story/flow/a"
 REFERENCE = "0.5.0"  # the release whose answers every later one has to give
@@ -98,7 +99,7 @@ def _effect(kind: str, target: str, typed: bytes, *more: str) -> Line:
         record: dict[int, Any] = dict(fields(value))
         words, headers = ["publish", record[0x1A].decode(), record[0x0A].decode(), target], headers + read_headers(value)
         value = record[0x12]
-    return Line.of(*words, *(f"{name}={(text or b'').decode()}" for name, text in headers), value=value)
+    return Line.of(*words, *(f"{name}={(text or b'').decode()}" for name, text in headers if name != _OWN), value=value)
 
 
 def after(states: States, answer: list[Line]) -> States:
