@@ -24,6 +24,7 @@ func TestAMarkThatOnlyOneSDKWritesIsIgnored(t *testing.T) {
 	}{
 		"a journal":                  {journal, ``, `"suspends":true`, 0, 1},
 		"the history of a queue":     {history, `"earlier":[{}]`, `"suspends":true,"earlier":[{"suspends":true}]`, 0, 2},
+		"a checksum of arguments":    {journal, `"steps":[{}]`, `"steps":[{"values":7}]`, 0, 1},
 		"a step":                     {step, `"n":1`, `"@strict":0,"n":1`, 0, 1},
 		"another argument beside it": {step, `"n":1`, `"@strict":0,"n":2`, 1, 1},
 		"another value of the mark":  {step, `"@strict":0`, `"@strict":7`, 1, 0},

@@ -1,4 +1,4 @@
-"""Compares the arguments that a replay gives a wf.run with the digest and the checksum in its entry."""
+"""Compares the arguments that a replay gives a wf.run with the digest and the checksums in its entry."""
 
 from collections.abc import Collection, Iterator
 from enum import IntEnum
@@ -11,6 +11,7 @@ from ..._app.steps import Declaration
 from ..._codec.kept import without_fields
 from ..._codec.write import to_json
 from .checksums import argument_checksum, fields_at_default, own_fields_at_default
+from .essence import value_checksum
 from .journal import Entry, digest
 
 _MOST_GUESSES = 128  # of which fields are new, for one step
@@ -22,6 +23,13 @@ class Difference(IntEnum):
     NEW_FIELDS = 1  # a class has got fields, which have their defaults
     LARGE_VALUES = 2  # what the checksum leaves out differs, such as a prompt
     SMALL_VALUES = 3  # such as an amount
+
+
+def has_same_checksum(entry: Entry, step: Declaration, args: tuple[Any, ...], kwargs: dict[str, Any]) -> bool:
+    """Whether a replay can do without a Comparison."""
+    if entry.value_checksum:
+        return entry.value_checksum == value_checksum(step, args, kwargs)
+    return entry.argument_checksum == argument_checksum((*args, *kwargs.values()))
 
 
 class Comparison:
@@ -49,6 +57,8 @@ class Comparison:
         self.now.add((step, now))
         if written and step.has_fields and self._has_only_grown(step, values, written, entry.arguments):
             return Difference.NEW_FIELDS
+        if entry.value_checksum:
+            return Difference.LARGE_VALUES if entry.value_checksum == value_checksum(step, args, kwargs) else Difference.SMALL_VALUES
         return Difference.LARGE_VALUES if _has_small_values(values, entry.argument_checksum) else Difference.SMALL_VALUES
 
     def _has_only_grown(self, step: Declaration, values: tuple[Any, ...], written: bytes, sent: str) -> bool:

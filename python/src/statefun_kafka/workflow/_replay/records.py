@@ -33,6 +33,8 @@ class StepRecord(msgspec.Struct, eq=False):
     error: BaseException | None = None
     raised_at: int = 0  # how many steps had begun when the code first got the error
     waiters: dict["Branch", None] = {}  # an ordered set
+    is_awaited: bool = False  # the code has awaited or cancelled it, or has given it to wf.first or wf.gather
+    timeouts: Sequence["StepRecord"] = ()  # for wf.run, the timers of the blocks in which it began
 
 
 class Deadline(msgspec.Struct):
