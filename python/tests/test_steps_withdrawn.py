@@ -33,7 +33,7 @@ def test_only_the_spared_steps_of_a_failed_or_cancelled_run_still_begin(message,
             if await wf.receive(int):
                 raise Failed("no")
         finally:
-            wf.run(mail, "clean-up")
+            await wf.first(wf.run(mail, "clean-up"), wf.sleep(wf.now()))  # The run would wait for a step that is never awaited.
 
     kit = TestKit(app)
     with kit.hold(mail):

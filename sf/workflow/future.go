@@ -7,7 +7,8 @@ import (
 )
 
 // A Future is the result of a step that has begun. The code can wait for it later, several times, or never.
-// But a [Step] gets no further attempt once the run has ended.
+// A run ends only after each [Step] for which its code has never waited. If that step fails, the run waits for
+// code that calls Get.
 type Future[T any] struct{ op *runs.Op }
 
 // AnyFuture is a [Future] of any type.

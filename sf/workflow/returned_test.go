@@ -3,11 +3,9 @@ package workflow_test
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/statefun-kafka/statefun-kafka/sf/sftest"
 	"github.com/statefun-kafka/statefun-kafka/sf/workflow"
 )
 
@@ -31,36 +29,77 @@ func TestALostRestartIsABugAndEndsNoLoop(t *testing.T) {
 	l.expect("failed", "charge,refund")
 }
 
-type loggingTest struct {
-	*testing.T
-	log *strings.Builder
+func TestARunEndsOnlyAfterAStepThatItNeverAwaits(t *testing.T) {
+	for _, isCancelled := range []bool{false, true} {
+		l := newLab(t, func(f *Flow, ctx *workflow.Context) (string, error) {
+			f.Work.Start(ctx, "mail")
+			return "sent", nil
+		})
+		l.down["mail"] = errDown
+		l.start()
+		if isCancelled {
+			l.Send("flow", "a", workflow.Cancel{})
+		}
+		l.expect("running", "mail")
+		clear(l.down)
+		l.Advance(time.Hour)
+		l.expect("done", "mail,mail")
+		l.expectResult("sent")
+	}
 }
 
-func (t loggingTest) Logf(format string, args ...any) { fmt.Fprintf(t.log, format, args...) }
-
-func TestARunThatLeavesAStepBehindWarnsOnce(t *testing.T) {
-	for name, c := range map[string]struct {
-		what     string
-		then     func(*workflow.Context, *workflow.Future[string])
-		warnings int
-	}{
-		"it is under way":  {"mail", func(*workflow.Context, *workflow.Future[string]) {}, 1},
-		"it has failed":    {"down", func(ctx *workflow.Context, _ *workflow.Future[string]) { ctx.Sleep(time.Minute) }, 1},
-		"it has succeeded": {"mail", func(ctx *workflow.Context, _ *workflow.Future[string]) { ctx.Sleep(time.Minute) }, 0},
-		"it has lost a Select": {"down", func(ctx *workflow.Context, f *workflow.Future[string]) {
-			workflow.Select(ctx, f, ctx.After(time.Second))
-		}, 0},
-	} {
-		l, log := &lab{t: t, keys: map[string][]string{}, down: map[string]error{"down": errors.New("no answer")}}, &strings.Builder{}
-		l.Kit = sftest.New(loggingTest{t, log}, l.app(func(f *Flow, ctx *workflow.Context) (string, error) {
-			c.then(ctx, f.Work.Start(ctx, c.what))
-			return "done", nil
-		}))
-		l.start()
-		l.Advance(time.Hour)
-		l.expectResult("done")
-		if got := strings.Count(log.String(), "without waiting for a step"); got != c.warnings {
-			t.Errorf("%s: %d warnings, want %d", name, got, c.warnings)
+func TestARestartWaitsForAStepThatItNeverAwaits(t *testing.T) {
+	l := newLab(t, func(f *Flow, ctx *workflow.Context) (string, error) {
+		if ctx.Now().Second() > 0 {
+			return "", nil
 		}
+		f.Work.Start(ctx, "mail")
+		return "", ctx.Restart(Go{})
+	})
+	l.down["mail"] = errDown
+	l.start()
+	clear(l.down)
+	l.Advance(time.Hour)
+	l.expect("done", "mail,mail")
+}
+
+func TestAFailureThatNoCodeAwaitsUndoesNothingAndWaitsForAFix(t *testing.T) {
+	code := func(isFixed bool) script {
+		return func(f *Flow, ctx *workflow.Context) (string, error) {
+			_ = f.do(ctx, "charge", "refund")
+			mail := f.Work.Start(ctx, "mail")
+			_, err := f.Note.Receive(ctx)
+			if isFixed {
+				_, _ = mail.Get(ctx)
+			}
+			return "", err
+		}
+	}
+	l := newLab(t, code(false))
+	l.down["mail"] = errDeclined
+	l.start()
+	note := func() { l.Produce("notes", "a", Note{}) }
+	expectError(t, l.Try(note), `"run work #2" is never awaited, and has failed`, "call its Get")
+	l.expect("running", "charge,mail")
+	l.Deploy(l.app(code(true)))
+	note()
+	l.expect("done", "charge,mail")
+}
+
+func TestACompensationThatIsNeverAwaitedIsRetried(t *testing.T) {
+	for state, outcome := range map[string]error{"cancelled": nil, "failed": errDeclined} {
+		l := newLab(t, func(f *Flow, ctx *workflow.Context) (string, error) {
+			ctx.Undo(nil, func(ctx *workflow.Context) error {
+				f.Work.Start(ctx, "refund")
+				return nil
+			})
+			return "", ctx.Sleep(time.Hour)
+		})
+		l.down["refund"] = errDown
+		l.start()
+		l.Send("flow", "a", workflow.Cancel{})
+		l.down["refund"] = outcome
+		l.Advance(time.Hour)
+		l.expect(state, "refund,refund")
 	}
 }

@@ -18,7 +18,7 @@ const (
 	plainFormat   = 2
 	versionFormat = 3 // It has a Version.
 	spentFormat   = 4 // It has Spent.
-	anewFormat    = 5 // It has Anew.
+	anewFormat    = 5 // It has Anew, or waits for steps after its code has ended.
 )
 
 type journal struct {

@@ -88,6 +88,8 @@ func runProgram(m machine, id string, version int, seed Seed) (string, error) {
 			return "", err
 		}
 	}
+	// The failure of a step that is never awaited would fail the call.
+	_, _ = m.all(p.futures...)
 	if seed.Lap < 2 && r.IntN(5) == 0 && !p.hasChild { // Restart refuses a child that is still open.
 		p.Lap++
 		return "", m.restart(p.Seed)

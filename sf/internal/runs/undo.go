@@ -111,9 +111,16 @@ func (r *run) compensate(failure *Error) *Error {
 			r.keyPrefix = r.j.undoPlace(u.of)
 		}
 		if err := u.code(scope); err != nil { // The run fails, even after a Cancel: an operator has to look at it.
-			e := describe(err, r.failures()...)
-			failure = &Error{reason: e.reason + "; this was to undo: " + failure.reason, cause: cmp.Or(e.cause, failure.cause)}
+			failure = failure.notUndone(describe(err, r.failures()...))
 		}
 	}
+	if o := r.awaitRest(); o != nil {
+		failure = failure.notUndone(o.failure())
+	}
 	return failure
+}
+
+// notUndone returns the error of a run whose compensation has failed too.
+func (e *Error) notUndone(why *Error) *Error {
+	return &Error{reason: why.reason + "; this was to undo: " + e.reason, cause: cmp.Or(why.cause, e.cause)}
 }

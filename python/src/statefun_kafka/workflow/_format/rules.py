@@ -6,7 +6,7 @@ FORMAT = 2  # of new runs
 # The later formats have no rules of their own. Each keeps the SDKs from a run that would ignore some of its fields.
 FIXES_FORMAT = 3  # Journal.version and Journal.moved
 SPENT_FORMAT = 4  # Journal.spent and Entry.own_key
-ANEW_FORMAT = 5  # Journal.anew
+ANEW_FORMAT = 5  # Journal.anew, and a run that waits for steps after its code has ended
 NEWEST_FORMAT = ANEW_FORMAT
 # A restarted run puts these digits before the version in its messages. A server of 0.9.0 would answer
 # with work that may be undone. It takes them for a version that it lacks, and waits.

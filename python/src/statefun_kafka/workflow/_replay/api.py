@@ -31,7 +31,7 @@ from .._messages import Cancel, Status, Timeout
 from .cancellation import Expired
 from .gather import gather
 from .records import Deadline, StepRecord
-from .run import Run, Step, record_of
+from .run import Run, Step, awaited_record
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -262,8 +262,9 @@ class Workflow:
         """The step that ends first. The others go on."""
         if not steps or not all(isinstance(each, Step) for each in steps):
             raise TypeError("wf.first takes steps, such as wf.receive(…) and wf.sleep(…), and no coroutines")
-        await self._run.cancellation.wait(tuple(map(record_of, steps)))
-        return min((each for each in steps if record_of(each).done), key=lambda each: record_of(each).done)
+        records = tuple(map(awaited_record, steps))
+        await self._run.cancellation.wait(records)
+        return steps[min((each.done, index) for index, each in enumerate(records) if each.done)[1]]
 
     def restart(self, message: Any) -> Restarted[R]:
         """``return wf.restart(message)`` begins anew with an empty journal. Signals, and those who wait for the result, stay."""

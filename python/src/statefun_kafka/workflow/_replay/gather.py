@@ -8,7 +8,7 @@ from typing import Any
 from .._cpython.frames import branch_frames
 from .._messages import Cancelled, Failed
 from .records import Branch, Deadline, StepRecord
-from .run import Run, Step, record_of
+from .run import Run, Step, awaited_record
 from .scheduler import as_coroutine
 
 _LONGEST_FAILURE = 1000  # characters of a branch's failure within a reason
@@ -16,7 +16,7 @@ _LONGEST_FAILURE = 1000  # characters of a branch's failure within a reason
 
 async def gather(run: Run, works: Sequence[Awaitable[Any]], limit: int | None) -> list[Any]:
     """The results of the works, when all of them have ended."""
-    steps = [record_of(each) for each in works if isinstance(each, Step)]
+    steps = [awaited_record(each) for each in works if isinstance(each, Step)]
     try:
         handling = run.cancellation.handling()
         if run.scheduler.current.missed_interrupt:  # or new branches would turn it into a failure again
