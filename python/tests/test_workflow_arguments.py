@@ -153,7 +153,7 @@ def test_a_stored_entry_without_the_checksum_goes_on(monkeypatch):
 def test_the_checksum_never_changes():
     value = [Order(Money(5), date(2030, 1, 1)), Transfer("a b", "c"), {1: 1.5, "k": 2.0}, {"b", "a"}, Speed.SLOW, Decimal("1.50"), b"x"]
     (entry,) = begun(value, list[Order | Transfer | Speed | Any]).state("t/w", "x").journal.steps[:1]
-    assert entry.value_checksum == 0
+    assert entry.value_checksum == 3328627553
 
 
 def test_a_retry_stores_the_values_of_its_fix():

@@ -281,6 +281,7 @@ func randomCode(seed uint64) script {
 				return "", errors.Join(err, f.do(ctx.WithoutCancel(), "undo by hand "+what, ""))
 			}
 		}
+		_, _ = workflow.All(ctx, futures...) // The failure of a step that is never awaited would fail the call.
 		return "done", nil
 	}
 }

@@ -72,7 +72,8 @@ def _members(value: Any) -> Iterable[tuple[str, Any]] | None:
     if (fields := fields_of(value.__class__)) is not None:
         extra = getattr(value, "__pydantic_extra__", None) or {}
         return [*((each.key, getattr(value, each.name, None)) for each in fields if each.compare), *extra.items()]
-    return zip(value._fields, value, strict=True) if isinstance(value, tuple) and hasattr(value, "_fields") else None
+    names = getattr(value, "_fields", None) if isinstance(value, tuple) else None
+    return None if names is None else zip(names, value, strict=True)
 
 
 def _essence_of_leaf(value: Any, *, in_list: bool) -> Any:
