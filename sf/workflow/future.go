@@ -54,7 +54,8 @@ func Select(ctx *Context, futures ...AnyFuture) (first int, err error) {
 }
 
 // All waits for all futures, even after a failure, so that none is left half done. It returns their results
-// and the first error, both in the order of the futures.
+// and the first error, both in the order of the futures. If a full journal has refused one of them, those
+// that have begun since the last wait fail too, and are not sent.
 func All[T any](ctx *Context, futures ...*Future[T]) ([]T, error) {
 	ops, values := make([]*runs.Op, len(futures)), make([]T, len(futures))
 	for i, f := range futures {
