@@ -171,6 +171,16 @@ func StartKey() []byte { return []byte{KindBarrier, 's'} }
 // ended. It is of the barrier's kind too.
 func DeathsKey() []byte { return []byte{KindBarrier, 'd'} }
 
+// NamesKey returns the key of the row with the names that versions of functions have given their
+// states. It is of the barrier's kind too.
+func NamesKey() []byte { return []byte{KindBarrier, 'n'} }
+
+// TableKey returns the key of the row that lists the functions for which a partition of a table has
+// been read. It is of the barrier's kind too.
+func TableKey(table string, partition int32) []byte {
+	return binary.BigEndian.AppendUint32(appendString([]byte{KindBarrier, 't'}, table), uint32(partition))
+}
+
 // IngressKey returns the key of the row that says since when a topic is read.
 func IngressKey(topic string) []byte { return appendString([]byte{KindIngress}, topic) }
 

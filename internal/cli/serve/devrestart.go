@@ -56,11 +56,11 @@ func (f *devFlags) runWorker(ctx context.Context, p *cli.Program, c worker.Confi
 }
 
 // needsOnlyANewWorker reports whether changes are refused, and all of these are of HTTP egresses, of the drain that those ask for,
-// or of backlogOrder. That key needs all workers stopped, and dev has only one.
+// of backlogOrder, or of a table's targets. The last two need all workers stopped, and dev has only one.
 func needsOnlyANewWorker(changes []control.ModuleChange) bool {
 	refused := slices.DeleteFunc(slices.Clone(changes), func(c control.ModuleChange) bool { return c.Refused == "" })
 	return len(refused) > 0 && !slices.ContainsFunc(refused, func(c control.ModuleChange) bool {
-		return !strings.HasPrefix(c.Part, "HTTP egress ") && c.Key != "drain" && c.Key != "backlogOrder"
+		return !strings.HasPrefix(c.Part, "HTTP egress ") && c.Key != "drain" && c.Key != "backlogOrder" && !strings.HasPrefix(c.Key, "targets")
 	})
 }
 

@@ -1,6 +1,7 @@
 package revision
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,10 +13,10 @@ const (
 	otherCluster = "the connection to another cluster is prepared when a worker starts: restart the workers one after the other"
 	moved        = "its positions belong to the cluster that it was on: restart the workers one after the other, and it begins by its startupPosition"
 	sharedTopic  = "several ingresses read the topic, and each has a position of its own: restart the workers one after the other"
+	emptyTable   = "%s would lack the rows of this table that were read before: stop the workers, " +
+		"reset the group's offsets of this topic to the earliest, and start one with --accept-offset-reset"
 
-	otherIDs   = "records may get other ids, which begin with empty state; states, timers and waiting messages stay with the old ids"
-	emptyTable = "%s will find this table empty, because rows that were read before are not read again; write the rows again, " +
-		"or stop the workers and reset the group's offsets of this topic to the earliest"
+	otherIDs = "records may get other ids, which begin with empty state; states, timers and waiting messages stay with the old ids"
 
 	toBatches   = "its addresses become partitions; records that wait at its old ids may come behind newer ones, and it takes no other messages or timers"
 	fromBatches = "its addresses become the ids of the records; records that wait already keep their partition as their id"
@@ -26,7 +27,7 @@ func (c *comparison) ingresses() {
 	c.came(ingress, c.ingress)
 	for i := range c.changes[first:] {
 		one := &c.changes[first+i]
-		one.Refused = c.refuse(one)
+		one.Refused = cmp.Or(c.refuse(one), one.Refused)
 	}
 	c.firstReaders()
 }
@@ -46,7 +47,9 @@ func (c *comparison) ingress(part string) {
 		}
 		warnOfIDs(c.changes[first:], c.is.settings[part])
 		warnOfBatches(c.changes[first:], topicOf(before, topic), topicOf(after, topic))
-		warnOfEmptyTable(c.changes[first:], topicOf(before, topic), topicOf(after, topic))
+		if after.StartupOf(topic).Kind == module.StartEarliest {
+			refuseEmptyTable(c.changes[first:], topicOf(before, topic), topicOf(after, topic))
+		}
 		return
 	}
 	if after.OtherCluster != nil { // the others are those of all clients
@@ -82,9 +85,9 @@ func warnOfBatches(changes []Change, before, after *module.IngressTopic) {
 	}
 }
 
-// warnOfEmptyTable marks the change that gives a table another function. A topic has one position for
-// all its targets, so that function gets only the rows that are written from now on.
-func warnOfEmptyTable(changes []Change, before, after *module.IngressTopic) {
+// refuseEmptyTable refuses the change that gives a table another function. A topic has one position for
+// all its targets, so that function would get only the rows that are written from now on.
+func refuseEmptyTable(changes []Change, before, after *module.IngressTopic) {
 	var added []string
 	for _, fn := range after.Targets {
 		if !slices.Contains(before.Targets, fn) {
@@ -93,7 +96,7 @@ func warnOfEmptyTable(changes []Change, before, after *module.IngressTopic) {
 	}
 	i := slices.IndexFunc(changes, func(one Change) bool { return strings.HasPrefix(one.Key, "targets") })
 	if after.First && len(added) > 0 && i >= 0 {
-		changes[i].Warning = fmt.Sprintf(emptyTable, strings.Join(added, " and "))
+		changes[i].Refused = fmt.Sprintf(emptyTable, strings.Join(added, " and "))
 	}
 }
 

@@ -29,17 +29,18 @@ func TestAChangeOfIDsHasOneWarning(t *testing.T) {
 	}
 }
 
-func TestANewFunctionOfATableIsWarnedOf(t *testing.T) {
-	const table = "first: true, startupPosition: {type: earliest}, "
+func TestANewFunctionOfATableIsRefused(t *testing.T) {
+	const table, latest = "first: true, startupPosition: {type: earliest}, ", "first: true, startupPosition: {type: latest}, "
 	for _, c := range []struct {
 		before, after string
-		warned        bool
+		refused       bool
 	}{
 		{table + "targets: [shop/a]", table + "targets: [shop/a, shop/b]", true},
 		{table + "targets: [shop/a]", table + "targets: [shop/b]", true},
 		{"targets: [shop/a]", table + "targets: [shop/b, shop/a]", true},
 		{table + "targets: [shop/a, shop/b]", table + "targets: [shop/b]", false},
 		{"targets: [shop/a]", "targets: [shop/a, shop/b]", false},
+		{latest + "targets: [shop/a]", latest + "targets: [shop/a, shop/b]", false},
 		{"targets: [shop/a]", table + "targets: [shop/a], reaches: [shop/b]", false},
 	} {
 		with := func(keys string) string {
@@ -47,7 +48,7 @@ func TestANewFunctionOfATableIsWarnedOf(t *testing.T) {
 				", consumerGroupId: shop, topics: [{topic: prices, valueType: shop/Price, " + keys + "}]}"
 		}
 		changes := Compare(load(t, with(c.before)), load(t, with(c.after)), 4)
-		if strings.Contains(fmt.Sprint(changes), "warning: shop/b will find this table empty") != c.warned || len(changes) == 0 || len(Refusals(changes)) > 0 {
+		if strings.Contains(fmt.Sprint(changes), "shop/b would lack the rows") != c.refused || len(changes) == 0 || (len(Refusals(changes)) > 0) != c.refused {
 			t.Errorf("from %q to %q: %v", c.before, c.after, changes)
 		}
 	}

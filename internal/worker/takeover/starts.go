@@ -71,6 +71,9 @@ func (f *startFinder) find() error {
 	if err := f.resolve(missing); err != nil {
 		return err
 	}
+	if err := f.checkTables(); err != nil {
+		return err
+	}
 	return f.markBeginnings()
 }
 
