@@ -95,6 +95,8 @@ type Batch[M any] struct {
 	Size int
 	// Wait is how long the first record waits for Size records, up to 30 seconds. By default it does not wait.
 	Wait time.Duration
+	// DropUntaken drops the replies of other programs, which otherwise become dead letters.
+	DropUntaken bool
 }
 
 const (
@@ -114,7 +116,9 @@ func (b Batch[M]) bindInput(f *function) {
 		return
 	}
 	f.batchOf = reflect.TypeFor[M]()
-	f.setStateless(statefun.Batches[M]{Message: outsideType[M](f.builder.Name), Handle: statelessHandler[[]Record[M]](f, "sf.Batch")}.Function(f.Name))
+	f.setStateless(statefun.Batches[M]{
+		Message: outsideType[M](f.builder.Name), Handle: statelessHandler[[]Record[M]](f, "sf.Batch"), DropUntaken: b.DropUntaken,
+	}.Function(f.Name))
 }
 
 // Once writes each record of a [Batch] to PostgreSQL or SQLite once, however often the call is

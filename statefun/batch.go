@@ -34,8 +34,10 @@ type Batches[T any] struct {
 	// Its Context has no message. After an error the partition waits, and the worker halves the batch
 	// to find the record. An [InvalidMessageError] makes that record an invalid one.
 	//
-	// Its requests get no answers, and failed ones become dead letters. Replies are dropped.
+	// Its requests get no answers, and failed ones become dead letters. So do replies.
 	Handle func(ctx *Context, records []Record[T]) error
+	// DropUntaken drops replies, which otherwise become dead letters.
+	DropUntaken bool
 }
 
 // A Record is a record of a batch.
@@ -76,6 +78,12 @@ type givenRecord struct {
 	copied  atomic.Pointer[byte] // see Message.own
 }
 
+// A givenReply came among the records of a batch.
+type givenReply struct {
+	message Message
+	sender  TypeName
+}
+
 // A batchMark tells a Handler that a function is one of Batches, in the way of a refusal. The
 // worker never hears of its state.
 type batchMark struct{ State }
@@ -85,6 +93,7 @@ type batch struct {
 	source    once.Source
 	ingresses int64 // see protocol.IngressesKey
 	records   []givenRecord
+	replies   []givenReply
 	leftOut   *leftOutLog
 
 	// The lock of the call guards these.
@@ -114,6 +123,9 @@ func (b Batches[T]) Function(name TypeName) Function {
 		if err != nil {
 			return err
 		}
+		for i := 0; i < len(whole.replies) && !b.DropUntaken; i++ {
+			ctx.giveUp(whole.replies[i].message, whole.replies[i].sender)
+		}
 		records, err := b.decode(whole)
 		if err != nil || len(records) == 0 {
 			return err
@@ -138,7 +150,11 @@ func (ctx *Context) beginBatch(leftOut *leftOutLog) (*batch, error) {
 	for i := range rest {
 		caller, _, _ := splitInvocation(rest[i].encoded) // it has been read before
 		sender, isSent := parseCaller(caller)
-		if isSent && c.dropsReplyToBatch(sender.Type) || !isSent && c.dropsAnswerToBatch(rest[i].message) {
+		if isSent && c.isReplyToBatch(sender) {
+			b.replies = append(b.replies, givenReply{rest[i].message, TypeName(sender.Type.String())})
+			continue
+		}
+		if !isSent && c.dropsAnswerToBatch(rest[i].message) {
 			continue
 		}
 		if isSent {
@@ -156,16 +172,10 @@ func (ctx *Context) beginBatch(leftOut *leftOutLog) (*batch, error) {
 	return b, nil
 }
 
-// dropsReplyToBatch reports whether a sent message is a reply, which would stop the partition if it
-// were refused. Other functions know the id of a partition only as that of their caller.
-func (c *call) dropsReplyToBatch(sender protocol.TypeName) bool {
-	if sender == c.work.target.Type || !protocol.IsPartitionID(c.self.ID) {
-		return false
-	}
-	c.work.function.namedReply.Do(func() {
-		c.logger.Warn("a batch drops replies: to read them, send from an ordinary function", "function", c.self.Type, "from", sender.String())
-	})
-	return true
+// isReplyToBatch reports whether a sent message is a reply or its replay, which would stop the partition
+// if it were refused. Other functions know the id of a partition only as that of their caller.
+func (c *call) isReplyToBatch(sender protocol.Address) bool {
+	return protocol.IsPartitionID(c.self.ID) && (sender.Type != c.work.target.Type || sender.ID == c.self.ID)
 }
 
 // dropsAnswerToBatch reports whether a message answers a stored request of 0.9.0, for the same reason.

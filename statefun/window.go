@@ -50,12 +50,14 @@ type Windows[M, V any] struct {
 	// of the value. Like any function, it may be called again for a message.
 	Add func(value *V, message M) error
 	// Result is called with each result. Its requests get no answers, and failed ones become dead
-	// letters. The replies of functions of the same [Handler] are dropped. Neither holds for answers
+	// letters. So do the replies of functions of the same [Handler]. Neither holds for answers
 	// and replies of the type Message.
 	Result func(ctx *Context, window Window[V]) error
 	// Parts gives each new window a [Window.Part], so that a message after Keep replaces no total.
 	// Messages then need a [Context.MessageID].
 	Parts bool
+	// DropUntaken drops the replies that would become dead letters.
+	DropUntaken bool
 }
 
 // A Window is a result of [Windows]: the value of the messages from Start up to, but not including,

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 	"github.com/statefun-kafka/statefun-kafka/statefun/statefuntest"
 )
@@ -16,9 +17,10 @@ import (
 var fareStore = statefun.TypeName("taxi/store").At("all")
 
 // sendingFares returns a harness whose window sends each result to a function that replies.
-func sendingFares(t *testing.T, results *[]string, reply statefun.TypedValue) *statefuntest.Harness {
+func sendingFares(t *testing.T, results *[]string, reply statefun.TypedValue, dropsUntaken bool) *statefuntest.Harness {
 	t.Helper()
 	w := countingFares(results)
+	w.DropUntaken = dropsUntaken
 	note := w.Result
 	w.Result = func(ctx *statefun.Context, window statefun.Window[int]) error {
 		ctx.Send(fareStore, statefun.String.Of("result"))
@@ -31,22 +33,31 @@ func sendingFares(t *testing.T, results *[]string, reply statefun.TypedValue) *s
 	return statefuntest.New(t, w.Function(driverAda.Type), store)
 }
 
-func TestAWindowDropsResponsesAndReplies(t *testing.T) {
-	var results []string
-	h := sendingFares(t, &results, statefun.String.Of("stored"))
-	for _, began := range []string{`"2020-01-01T09:30:00Z"`, `"2020-01-01T10:30:00Z"`} {
-		h.Send(driverAda, fareAt(began))
-		h.Advance(time.Hour)
-		h.Send(driverAda, statefun.AnswerType.Of(statefun.Answer{Status: 200}))
-	}
-	if want := []string{"9-10: 1 #0", "10-11: 1 #0"}; !slices.Equal(results, want) {
-		t.Errorf("got %q, want %q", results, want)
+func TestRepliesToAWindowBecomeDeadLettersUnlessTheyMayGo(t *testing.T) {
+	for dropsUntaken, want := range map[bool][]string{false: {"stored", "stored", "replayed"}, true: nil} {
+		var results, letters []string
+		h := sendingFares(t, &results, statefun.String.Of("stored"), dropsUntaken)
+		for _, began := range []string{`"2020-01-01T09:30:00Z"`, `"2020-01-01T10:30:00Z"`} {
+			h.Send(driverAda, fareAt(began))
+			h.Advance(time.Hour)
+			h.Send(driverAda, statefun.AnswerType.Of(statefun.Answer{Status: 200}))
+		}
+		h.SendFrom(driverAda, driverAda, statefun.String.Of("replayed"))
+		// A worker of the last release delivers what it should keep.
+		h.SendFrom(driverAda, driverAda, statefun.String.Of("back").WithHeaders(statefun.Header{Key: workflow.UntakenHeader, Value: []byte("why")}))
+		for _, letter := range h.DeadLetters() {
+			text, _ := statefun.String.From(letter.Message)
+			letters = append(letters, text)
+		}
+		if !slices.Equal(results, []string{"9-10: 1 #0", "10-11: 1 #0"}) || !slices.Equal(letters, want) {
+			t.Errorf("the results are %q, and the dead letters %q, want %q", results, letters, want)
+		}
 	}
 }
 
 func TestAWindowAddsAReplyOfItsOwnType(t *testing.T) {
 	var results []string
-	h := sendingFares(t, &results, fareAt(`"2020-01-01T10:30:00Z"`))
+	h := sendingFares(t, &results, fareAt(`"2020-01-01T10:30:00Z"`), false)
 	h.Send(driverAda, fareAt(`"2020-01-01T09:30:00Z"`))
 	h.Advance(61 * time.Minute)
 	if want := []string{"9-10: 1 #0", "10-11: 1 #0"}; !slices.Equal(results, want) {

@@ -18,7 +18,6 @@ import (
 type windowFunction[M, V any] struct {
 	Windows[M, V]
 	store      *windowStore
-	namedReply sync.Once
 	namedEarly sync.Once
 	code       uintptr         // of the Invoke that Windows.Function returns
 	roundTrip  *roundtrip.Plan // nil if V must be stored after each message
@@ -114,8 +113,8 @@ func (f *windowFunction[M, V]) warnOfWait(ctx *Context, key windowKey, rest time
 	})
 }
 
-// drops reports whether a message of another type than Message is a response or a reply. No code is
-// there for those, and as invalid messages they would stop the instance.
+// drops reports whether a message of another type than Message is a response, a reply or its replay.
+// No code is there for those, and as invalid messages they would stop the instance.
 func (f *windowFunction[M, V]) drops(ctx *Context, m Message) bool {
 	caller, present := ctx.Caller()
 	if !present && AnswerType.Is(m) { // Stored requests of 0.9.0 ask for it.
@@ -124,12 +123,12 @@ func (f *windowFunction[M, V]) drops(ctx *Context, m Message) bool {
 		}
 		return true
 	}
-	if mark, _ := m.Header(workflow.ReplyHeader); !present || string(mark) != workflow.ReplyToWindow {
+	if mark, _ := m.Header(workflow.ReplyHeader); !present || string(mark) != workflow.ReplyToWindow && caller != ctx.Self() {
 		return false
 	}
-	f.namedReply.Do(func() {
-		ctx.call.logger.Warn("a window drops replies: to read them, send from an ordinary function", "window", ctx.Self().Type, "from", caller.Type)
-	})
+	if !f.DropUntaken {
+		ctx.giveUp(m, caller.Type)
+	}
 	return true
 }
 

@@ -13,7 +13,7 @@ from statefun_kafka.testing import TestKit
 HOUR = timedelta(hours=1)
 
 
-def counting(app: sf.App, name: str, takes: Any, then: Callable[[sf.Context, int], None]) -> None:
+def counting(app: sf.App, name: str, takes: Any, then: Callable[[sf.Context, int], None], drop_untaken: bool = False) -> None:
     @dataclass
     class Count:
         n: int = 0
@@ -21,7 +21,7 @@ def counting(app: sf.App, name: str, takes: Any, then: Callable[[sf.Context, int
         def add(self, message: takes) -> None:
             self.n += 1
 
-    @app.window(name, size=HOUR)
+    @app.window(name, size=HOUR, drop_untaken=drop_untaken)
     def window(ctx: sf.Context, window: sf.Window[Count]) -> None:
         ctx.publish(name, window.value.n)
         then(ctx, window.value.n)
@@ -71,9 +71,9 @@ def test_a_window_that_takes_responses_adds_them(takes: Any) -> None:
     assert counts(kit) == [1, 1, 1]
 
 
-def replying(reply: Any) -> TestKit:
+def replying(reply: Any, drop_untaken: bool = False) -> TestKit:
     app = sf.App("t")
-    counting(app, "visits", str, lambda ctx, n: ctx.send("t/store", ctx.id, n))
+    counting(app, "visits", str, lambda ctx, n: ctx.send("t/store", ctx.id, n), drop_untaken)
 
     @app.function
     def store(ctx: sf.Context, n: int) -> None:
@@ -83,12 +83,15 @@ def replying(reply: Any) -> TestKit:
 
 
 @pytest.mark.parametrize("reply", [True, sf.Answer(status=200)])
-def test_replies_are_dropped_with_one_warning(reply: Any, caplog: pytest.LogCaptureFixture) -> None:
-    kit = replying(reply)
+@pytest.mark.parametrize("drop_untaken", [False, True])
+def test_replies_become_dead_letters_unless_they_may_go(reply: Any, drop_untaken: bool) -> None:
+    kit = replying(reply, drop_untaken)
     visit(kit)
     visit(kit)
+    kit.send("t/visits", "home", reply, sender=sf.Address("t/visits", "home"))  # as a replay of a dead letter comes
     assert counts(kit) == [1, 1]
-    assert caplog.text.count("the window t/visits drops the replies of t/store") == 1
+    senders = [each.reason.split(": ")[1].split()[0] for each in kit.dead_letters()]
+    assert senders == ([] if drop_untaken else ["t/store", "t/store", "t/visits"])
 
 
 def test_a_reply_of_the_type_of_add_counts() -> None:

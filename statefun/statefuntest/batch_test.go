@@ -115,4 +115,14 @@ func TestRepliesAndAnswersDoNotStopABatch(t *testing.T) {
 	if len(calls) != 1 {
 		t.Errorf("the calls are %v", calls)
 	}
+	h.SendFrom(calls[0], calls[0], statefun.Int64.Of(1)) // as a replay of a dead letter comes
+	if letters := h.DeadLetters(); len(letters) != 3 {
+		t.Errorf("the dead letters are %v, want those of two replies and a replay", letters)
+	}
+
+	f = statefun.Batches[int64]{Message: statefun.Int64, Handle: func(*statefun.Context, numberRecords) error { return nil }, DropUntaken: true}.Function(f.Type)
+	h = statefuntest.New(t, f)
+	if h.SendFrom(echo.Type.At("a"), calls[0], statefun.Int64.Of(1)); len(h.DeadLetters()) > 0 {
+		t.Error("a reply that may go has become a dead letter")
+	}
 }

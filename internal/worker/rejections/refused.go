@@ -17,12 +17,12 @@ import (
 // Its value is the reason.
 const refusedKey = workflow.RefusedHeader
 
-// KeepUntaken makes a dead letter of each message that a workflow has not taken, unless a web client
+// KeepUntaken makes a dead letter of each message that a function has not taken, unless a web client
 // waits for the refusal. A client that got 202 may never ask again. Call it BEFORE the answer is
 // applied, while the call still has its messages.
 func (h *Handler) KeepUntaken(c *calls.Call) {
 	for _, m := range c.Untaken {
-		h.giveUp(c, m.Envelope, "a workflow has not taken a message", errors.New(m.Reason))
+		h.giveUp(c, m.Envelope, "a function has not taken a message", errors.New(m.Reason))
 	}
 	for i := range c.Effects.Messages {
 		answer := &c.Effects.Messages[i]
