@@ -52,7 +52,7 @@ func (h *Handover) Room(n int) []byte { return h.memory.Take(n, handoverPiece)[:
 func (h *Handover) Deliver(dst, src *Answer) error {
 	if src.Incomplete {
 		dst.Incomplete, dst.Missing = true, append(dst.Missing, src.Missing...)
-		dst.Wanted = append([]byte(nil), src.Wanted...)
+		dst.Names, dst.Wanted = slices.Clone(src.Names), append([]byte(nil), src.Wanted...)
 		return nil
 	}
 	if !h.isRegular(src) { // it is rare, and the parser alone decides what becomes of it

@@ -66,8 +66,8 @@ func callSamples() []protoSample {
 		{"FromFunction", `incomplete_invocation_context {
 			missing_values {state_name: "a" type_typename: "shop/Item" expiration_spec {mode: AFTER_WRITE expire_after_millis: 1000}}
 			missing_values {state_name: "b" type_typename: "shop/Item" expiration_spec {mode: AFTER_INVOKE expire_after_millis: 3600000000}}
-			wanted {messages: 2 reads: [{map: "m" keys: ["k", ""] ranges: [{start: "a" stop: "b" limit: 300 reverse: true}]}]}}`,
-			AppendAnswer(nil, &Answer{Incomplete: true, Wanted: wanted.Append(nil), Missing: []StateSpec{
+			wanted {messages: 2 reads: [{map: "m" keys: ["k", ""] ranges: [{start: "a" stop: "b" limit: 300 reverse: true}]}]} names: ["a", "b"]}`,
+			AppendAnswer(nil, &Answer{Incomplete: true, Names: []string{"a", "b"}, Wanted: wanted.Append(nil), Missing: []StateSpec{
 				{Name: "a", Type: "shop/Item", Mode: ExpireAfterWrite, ExpireAfter: time.Second},
 				{Name: "b", Type: "shop/Item", Mode: ExpireAfterInvoke, ExpireAfter: 1000 * time.Hour},
 			}})},

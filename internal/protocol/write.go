@@ -19,6 +19,9 @@ func AppendAnswer(dst []byte, a *Answer) []byte {
 		if len(a.Wanted) > 0 {
 			dst = appendBytes(dst, wantedField, a.Wanted)
 		}
+		for _, name := range a.Names {
+			dst = appendBytes(dst, namesField, bytesOf(name))
+		}
 		return dst
 	}
 	for i := range a.Mutations {
@@ -50,6 +53,9 @@ func (a *Answer) member() (num protowire.Number, size int) {
 		}
 		if len(a.Wanted) > 0 {
 			size += sizeMessage(wantedField, len(a.Wanted))
+		}
+		for _, name := range a.Names {
+			size += sizeMessage(namesField, len(name))
 		}
 		return incompleteContext, size
 	}

@@ -25,6 +25,8 @@ func TestEachKindOfKeyIsAKindOfRow(t *testing.T) {
 func TestEachPlaceThatWritesRowsHasItsKind(t *testing.T) {
 	writers := map[string][]RowKind{ // one kind for each place in the file
 		"task/states/answer.go":      {RowState},
+		"task/states/renamed.go":     {RowBarrier},
+		"worker/takeover/tables.go":  {RowBarrier},
 		"task/timers/cancel.go":      {RowTimer},
 		"task/timers/timers.go":      {RowTimer},
 		"task/pending.go":            {RowPending},

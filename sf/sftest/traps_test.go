@@ -107,13 +107,10 @@ type Waiter struct {
 
 func (w *Waiter) Take(_ *sf.Context, _ Order, r reply) error { w.Guest = r; return nil }
 
-func TestAReplyThatExpiresAndARenamedStateGetAWarning(t *testing.T) {
+func TestAReplyThatExpiresAndARenamedFunctionGetAWarning(t *testing.T) {
 	ofFunctions, ofWeb := sf.New("shop", sf.Func("a", Waiter{}, sf.From[Order]{})), sf.New("shop", sf.Func("a", Waiter{}, sf.Web[Order]{}))
 	wantWarning(t, ofFunctions, "Waiter.Guest keeps an sf.Reply and expires", func(*sftest.Kit) {})
 	wantWarning(t, ofWeb, "", func(k *sftest.Kit) { k.Deploy(ofWeb) })
-	wantWarning(t, ofWeb, "named cents, and no longer guest", func(k *sftest.Kit) {
-		k.Deploy(sf.New("shop", sf.Func("a", Report{}, sf.From[Order]{}, sf.From[sf.Tick]{})))
-	})
 	wantWarning(t, ofWeb, "function shop/b, and no longer shop/a", func(k *sftest.Kit) {
 		k.Deploy(sf.New("shop", sf.Func("b", Waiter{}, sf.Web[Order]{})))
 	})

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/statenames"
 )
 
 // An Outcome says what became of a call. A later version may store others.
@@ -114,7 +115,7 @@ func (e *Entry) Call() (Call, error) {
 	if err != nil {
 		return Call{}, fmt.Errorf("recorded call: %w", err)
 	}
-	c := Call{Head: e.Head, Target: request.Target, States: request.States, Inputs: make([]Input, len(request.Invocations))}
+	c := Call{Head: e.Head, Target: request.Target, States: statenames.WithoutMarks(request.States), Inputs: make([]Input, len(request.Invocations))}
 	for i, invocation := range request.Invocations {
 		in := &c.Inputs[i]
 		if in.Caller, in.Argument, err = protocol.ParseInvocation(invocation); err != nil {

@@ -167,13 +167,17 @@ func (e *LostError) Error() string {
 		"To drop the value, list the key in a method RemovedKeys() []string of its struct, or set %s=%.500s", e.of, e.keys[0], Variable, strings.Join(e.keys, ","))
 }
 
+// RemovedByOperator returns the keys that Variable lists.
+func RemovedByOperator() []string {
+	return strings.Fields(strings.ReplaceAll(os.Getenv(Variable), ",", " "))
+}
+
 // Lost returns a *LostError unless each key is zero, or is listed as removed by Variable or by a part of t.
 func (keys Keys) Lost(t reflect.Type) error {
 	if len(keys) == 0 {
 		return nil
 	}
-	removed := strings.Fields(strings.ReplaceAll(os.Getenv(Variable), ",", " "))
-	removed = appendRemoved(removed, t, map[reflect.Type]bool{})
+	removed := appendRemoved(RemovedByOperator(), t, map[reflect.Type]bool{})
 	lost := slices.DeleteFunc(slices.Sorted(maps.Keys(keys)), func(name string) bool { return !keys[name] || slices.Contains(removed, name) })
 	if len(lost) > 0 {
 		return &LostError{lost, t}

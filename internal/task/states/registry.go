@@ -22,6 +22,7 @@ type Registry struct {
 	lastAnswered protocol.TypeName
 	named        map[stateName]bool // those of which Config.Undeclared was told
 	forgetting   bool               // see ExpectForgetting
+	names        toldNames
 }
 
 // ExpectForgetting says that functions may forget their addresses. That cancels timers without a

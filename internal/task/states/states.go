@@ -51,6 +51,7 @@ type Backend struct {
 	collecting, committing mapChanges
 	gaps                   map[mapName]gaps // No gap has a live entry. Any of them may be dropped.
 	mapSweep               mapSweep
+	names                  storedNames
 }
 
 // New returns the states among the rows of a partition.
@@ -58,8 +59,11 @@ func New(overlay *rows.Overlay, limits *Limits, c Config) *Backend {
 	return &Backend{Config: c, rows: overlay, limits: limits, gaps: map[mapName]gaps{}}
 }
 
-// Restore finds out whether the store has work for the sweeps.
+// Restore reads the names of states, and finds out whether the store has work for the sweeps.
 func (st *Backend) Restore() error {
+	if err := st.restoreNames(); err != nil {
+		return err
+	}
 	from, to := state.KindRange(state.KindExpiry)
 	if err := st.rows.Store.Scan(from, to, 1, func([]byte, []byte) error { st.expiry.seen = true; return nil }); err != nil {
 		return fmt.Errorf("partition %d: look for state that expires: %w", st.rows.Partition, err)

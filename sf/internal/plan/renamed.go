@@ -2,44 +2,30 @@ package plan
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 )
 
-// StoredNames has the names of the states of each function.
-type StoredNames map[string][]string
+// StoredNames has the names of the functions, under which their states are stored.
+type StoredNames []string
 
-// StoredNames returns the names under which this code stores its states.
-func (a *App) StoredNames() StoredNames {
-	all := StoredNames{}
+// StoredNames returns those of this code, sorted.
+func (a *App) StoredNames() (names StoredNames) {
 	for _, f := range a.Functions {
-		var names []string
-		for field := range f.Type.Fields() {
-			if name, _, _ := strings.Cut(field.Tag.Get("state"), ","); name != "" && name != "-" {
-				names = append(names, name)
-			}
-		}
-		all[string(f.Name)] = names
+		names = append(names, string(f.Name))
 	}
-	return all
+	slices.Sort(names)
+	return names
 }
 
-// Renamed returns a warning wherever newer code lacks a name and has a new one. Code that only lacks a
+// Renamed returns a warning if newer code lacks a name and has a new one. Code that only lacks a
 // name has removed it.
-func (old StoredNames) Renamed(newer StoredNames) (warnings []string) {
-	compare := func(what string, before, after []string) {
-		gone := slices.DeleteFunc(slices.Clone(before), func(name string) bool { return slices.Contains(after, name) })
-		added := slices.DeleteFunc(slices.Clone(after), func(name string) bool { return slices.Contains(before, name) })
-		if len(gone) > 0 && len(added) > 0 {
-			warnings = append(warnings, fmt.Sprintf("the new code has the %s %s, and no longer %s: if that is a new name, write the old one again, "+
-				"because what is stored under it is not read any more", what, strings.Join(added, ", "), strings.Join(gone, ", ")))
-		}
+func (old StoredNames) Renamed(newer StoredNames) []string {
+	gone := slices.DeleteFunc(slices.Clone(old), func(name string) bool { return slices.Contains(newer, name) })
+	added := slices.DeleteFunc(slices.Clone(newer), func(name string) bool { return slices.Contains(old, name) })
+	if len(gone) == 0 || len(added) == 0 {
+		return nil
 	}
-	functions := slices.Sorted(maps.Keys(old))
-	compare("function", functions, slices.Sorted(maps.Keys(newer)))
-	for _, f := range functions {
-		compare("state of "+f+" named", old[f], newer[f])
-	}
-	return warnings
+	return []string{fmt.Sprintf("the new code has the function %s, and no longer %s: if that is a new name, write the old one again, "+
+		"because what is stored under it is not read any more", strings.Join(added, ", "), strings.Join(gone, ", "))}
 }

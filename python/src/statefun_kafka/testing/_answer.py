@@ -44,6 +44,7 @@ class Answer(NamedTuple):
     delayed: list[Delayed]
     outputs: list[tuple[str, bytes]]  # the egress and a TypedValue
     wanted: bytes = b""  # the entries that are missing, encoded
+    names: tuple[bytes, ...] = ()  # all states that the function takes or lets go
 
 
 def write_call(
@@ -88,6 +89,8 @@ def read_answer(body: bytes) -> Answer:
         for part, data in fields(content):
             if isinstance(data, bytes) and (key, part) == (0x32A, 0x322):
                 answer = answer._replace(wanted=data)
+            elif isinstance(data, bytes) and (key, part) == (0x32A, 0x32A):
+                answer = answer._replace(names=(*answer.names, data))
             elif isinstance(data, bytes):
                 (_read_missing if key == 0x32A else _read_effect)(answer, part, data)
     return answer

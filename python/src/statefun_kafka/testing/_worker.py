@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_left, insort
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -56,6 +56,7 @@ from ._order import OrderWarnings
 from ._outputs import DeadLetter, Outputs, SentMessage
 from ._queues import Queued, Queues, Way, head_of
 from ._refusals import WEB_CLIENTS, Deployment, Refused, check_answer, check_answer_size, check_message, check_states, within
+from ._rivals import Rivals
 from ._runs import SetOrders
 from ._steps import is_stop, read_request, run_of, run_step, withdrawn_answer, withdrawn_runs
 from ._untaken import KEEPERS, keeps_signals, notices
@@ -144,6 +145,7 @@ class Worker:
         self._queues = Queues(seed, cache(lambda: isinstance(app, App) and FORGET in required_features(app)))
         self._waiting: list[Waiting] = []  # sorted
         self._specs: dict[bytes, dict[bytes, tuple[str, Expiration]]] = {}
+        self._rivals: defaultdict[bytes, Rivals] = defaultdict(Rivals)  # by the function
         self._states: dict[tuple[bytes, bytes], _State] = {}
         self._maps = Maps()
         self._partitions = Partitions()
@@ -417,6 +419,8 @@ class Worker:
             self._calls[head_of(target)] -= 1
             with within(refusal):
                 check_states(specs | answer.missing)
+            if answer.names:
+                self._rivals[head_of(target)].note(answer.names, specs)
             specs.update(answer.missing)
         check_changes(target, answer.states)
         with within(refusal):
@@ -434,6 +438,8 @@ class Worker:
         specs, time = self._specs[head_of(target)], self._time or self.now
         states = {name: self._stored(target, name) for name in specs}
         names = [name for name in specs if states[name] is None and specs[name][0].startswith(MAP)] + self._maps.names(target, time)
+        marks = self._rivals[head_of(target)].marks(lambda name: bool(states.get(name)) or name in self._maps.names(target, time))
+        states |= dict.fromkeys(marks)
         return states | rounds.views({name: self._maps.read(target, name, specs[name][0], time) for name in names}, messages)
 
     def _workflow(self, target: bytes) -> Definition | None:
