@@ -7,6 +7,11 @@
 {{- end }}
 {{- end }}
 {{- if and (include "statefun-kafka.hasFunctions" .) (not (dig "tokenSecret" "" .Values.functions)) }}
+{{- /* helm template sees no workers, not even an empty list. Whoever uses it has to give a token anyway, and learns of the step here. */}}
+{{- $givesUp := regexMatch `(?m)^[^#\n]*onFailure"?: *["']?(skip|dead-letter)` (default "" .Values.module) }}
+{{- if and $givesUp (not (dig "open" false .Values.functions)) (not (lookup "v1" "ServiceAccount" .Release.Namespace "")) }}
+{{- fail "\n\nWith Argo CD or helm template, give the functions' token as functions.tokenSecret. If workers run that lack a token, also set functions.open=true until all are replaced, or their onFailure gives up messages." }}
+{{- end }}
 {{- $name := include "statefun-kafka.functionTokenSecret" . }}
 {{- $before := lookup "v1" "Secret" .Release.Namespace $name }}
 apiVersion: v1
