@@ -198,6 +198,9 @@ func (c *call) endBatch(err error) error {
 	if len(w.missing) > 0 || slices.ContainsFunc(w.cells, func(s cell) bool { return s.changed }) {
 		err = errBatchState
 	}
+	if err == nil && w.sendsToItself() { // On arrival, the message would pass for the replay of a reply.
+		err = errOnlyRecords
+	}
 	if err != nil {
 		return fmt.Errorf("call %s: %w", c.self, err)
 	}

@@ -2,7 +2,9 @@ package statefun
 
 import (
 	"fmt"
+	"slices"
 
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol/workflow"
 )
 
@@ -15,4 +17,12 @@ func (ctx *Context) giveUp(m Message, sender TypeName) {
 	reason := fmt.Sprintf("no code has taken the message: %s has sent it to a window or a batch: "+
 		"to read replies, send from an ordinary function, or else set DropUntaken", sender)
 	ctx.Send(ctx.Self(), Encoded(TypeName(m.typename), m.value).WithHeaders(Header{Key: workflow.UntakenHeader, Value: []byte(reason)}))
+}
+
+// sendsToItself reports whether the answer has a message for the call's own address, besides those of giveUp.
+func (w *work) sendsToItself() bool {
+	return slices.ContainsFunc(w.answer.Delayed, func(m protocol.DelayedMessage) bool { return m.Target == w.target }) ||
+		slices.ContainsFunc(w.answer.Messages, func(m protocol.Message) bool {
+			return m.Target == w.target && protocol.MetadataValue(m.Argument, workflow.UntakenHeader) == nil
+		})
 }
