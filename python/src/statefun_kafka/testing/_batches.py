@@ -6,6 +6,9 @@ from collections import Counter
 from .._app.messages import OFFSET
 from .._app.records import LEADER_EPOCH, SOURCE, TOPIC_ID
 
+FOR_REPLIES = "orders-0.26b5696m1z8"
+"""A batch function knows a reply by an id that a worker has made, such as this one."""
+
 
 class Partitions:
     """Each topic of a kit has one partition."""

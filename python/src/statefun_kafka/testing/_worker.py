@@ -49,7 +49,7 @@ from ..workflow._definition import Definition
 from . import _web
 from ._answer import Answer as CallAnswer
 from ._answer import Delayed, Expiration, Sent, read_answer, read_value, write_call
-from ._batches import Partitions
+from ._batches import FOR_REPLIES, Partitions
 from ._loops import complete, in_step_thread, refuse_other_loop
 from ._maps import Maps, PastMapLimit, Rounds, check_changes
 from ._order import OrderWarnings
@@ -289,7 +289,7 @@ class Worker:
         function, id = read_address(target)
         head = function_head(function)
         if head in self._own:
-            self._queue(Way(target, sender), value, timer)
+            self._queue(Way(address(head, FOR_REPLIES) if sender and head in self._batch_sizes else target, sender), value, timer)
         elif function.startswith(f"{WEB_CLIENTS}/request-"):
             self._respond(target, _web.reply(*read_value(value)))
         else:
