@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/statefun-kafka/statefun-kafka/internal/protocol"
+	"github.com/statefun-kafka/statefun-kafka/internal/protocol/statenames"
 	"github.com/statefun-kafka/statefun-kafka/statefun"
 )
 
@@ -34,12 +35,17 @@ type Watcher struct {
 	Untaken func(at protocol.Address, reason string)
 	// Leads reports whether the messages of one function can lead to another.
 	Leads func(from, to statefun.TypeName) bool
+
+	names map[statefun.TypeName]statenames.History // They matter only after Redeploy.
 }
 
 // Watch makes a harness report to a Watcher.
 //
 // It is for package sftest; may change.
-func Watch(h *Harness, w Watcher) { h.watcher, h.handler.Logger = &w, w.Logger }
+func Watch(h *Harness, w Watcher) {
+	w.names = map[statefun.TypeName]statenames.History{}
+	h.watcher, h.handler.Logger = &w, w.Logger
+}
 
 // Redeploy gives a harness other functions. States and waiting messages stay.
 //
