@@ -10,6 +10,8 @@ import pydantic
 import pytest
 
 import statefun_kafka as sf
+from statefun_kafka._app.state import Cell
+from statefun_kafka._codec.strays import Strays
 from statefun_kafka.testing import TestKit
 from statefun_kafka.workflow import Workflow
 
@@ -80,6 +82,17 @@ def test_a_value_goes_only_if_it_is_zero_or_listed(make, place, monkeypatch):
     deploy(newer, make("cents", __removed_keys__=["points"]), place, points=7)
     monkeypatch.setenv("STATEFUN_REMOVED_KEYS", "other,points")
     deploy(newer, make("cents"), place, points=7)
+
+
+@pytest.mark.parametrize("inner", [of_dataclass("cents"), of_dataclass("cents", "points")])
+def test_stored_json_with_all_keys_is_not_searched(inner, monkeypatch):
+    """The search would cost a tenth of a call. A value that lacks a key still gets its default as an attribute of its own."""
+    searched = []
+    monkeypatch.setattr(Strays, "check", lambda _, value, data: searched.append(data))
+    cell = Cell("kept", dict[str, list[inner | None]], "t")
+    value = cell.read(b'{"a":[{"cents":5},null]}')
+    assert vars(value["a"][0]) == vars(inner(5))
+    assert bool(searched) == hasattr(inner, "points")
 
 
 def struct(*fields, **options):
