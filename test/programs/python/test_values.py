@@ -18,7 +18,7 @@ import pydantic
 import pytest
 import released
 import statefun_kafka as today
-from released._wire.protobuf import address, function_head, typed_value
+from released._wire.protobuf import address, field, fields, function_head, typed_value
 from released.testing._answer import Answer, read_answer, read_value, write_call
 
 MOMENT = datetime(2026, 1, 31, 10, 0, 4, 120_000, tzinfo=UTC)
@@ -108,6 +108,14 @@ HOLDERS: dict[str, Callable[[Any], Any]] = {
 GO = typed_value(b"io.statefun.types/string", b"")
 
 
+def without_names(answer: bytes) -> bytes:
+    """The release's worker skips the names that come with missing states, but its test kit would take them for states."""
+    asked = dict(fields(answer)).get(0x32A)
+    if asked is None:
+        return answer
+    return field(b"\xaa\x06", b"".join(field(b"\x0a", spec) for key, spec in fields(asked) if key == 0x0A))
+
+
 def call(sf: ModuleType, body: Callable[[Any, Any], None], message: bytes, of: Any = str, state: Any = None, stored: Any = None) -> Answer:
     """Calls a function on a package with one message, and again if it asks for states."""
     app = sf.App("shop")
@@ -118,7 +126,7 @@ def call(sf: ModuleType, body: Callable[[Any, Any], None], message: bytes, of: A
 
     def send(states: dict[bytes, Any]) -> Answer:
         answer = app.call(write_call(address(function_head("shop/function"), "ada"), states, [(b"", message)]))
-        return read_answer(answer if isinstance(answer, bytes) else asyncio.run(answer))
+        return read_answer(without_names(answer if isinstance(answer, bytes) else asyncio.run(answer)))
 
     answer = send({})
     return send({name: (stored or {}).get(name) for name in answer.missing}) if answer.missing else answer
