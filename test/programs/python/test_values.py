@@ -18,8 +18,9 @@ import pydantic
 import pytest
 import released
 import statefun_kafka as today
-from released._wire.protobuf import address, field, fields, function_head, typed_value
+from released._wire.protobuf import address, function_head, typed_value
 from released.testing._answer import Answer, read_answer, read_value, write_call
+from told_names import without_names
 
 MOMENT = datetime(2026, 1, 31, 10, 0, 4, 120_000, tzinfo=UTC)
 
@@ -106,14 +107,6 @@ HOLDERS: dict[str, Callable[[Any], Any]] = {
 }
 
 GO = typed_value(b"io.statefun.types/string", b"")
-
-
-def without_names(answer: bytes) -> bytes:
-    """The release's worker skips the names that come with missing states, but its test kit would take them for states."""
-    asked = dict(fields(answer)).get(0x32A)
-    if asked is None:
-        return answer
-    return field(b"\xaa\x06", b"".join(field(b"\x0a", spec) for key, spec in fields(asked) if key == 0x0A))
 
 
 def call(sf: ModuleType, body: Callable[[Any, Any], None], message: bytes, of: Any = str, state: Any = None, stored: Any = None) -> Answer:

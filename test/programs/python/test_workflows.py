@@ -14,6 +14,7 @@ import trip_released as travel
 import trip_today
 from released.testing import TestKit
 from released.workflow import Cancel, Result, Status
+from told_names import without_names
 
 THEN, NOW = travel.app, trip_today.app
 
@@ -30,7 +31,7 @@ class Worker(TestKit):
         self._handler = self.starter if begins else next(self.apps)
         self.calls += 1
         try:
-            return super()._run(body)
+            return without_names(super()._run(body))
         finally:
             self._handler = THEN
 
