@@ -60,7 +60,7 @@ func (l *largeRows) drop(written []Row) {
 	defer l.mu.Unlock()
 	l.changes++
 	for i := 0; i < len(written) && len(l.rows) > 0; i++ {
-		if _, has := l.rows[string(written[i].Key)]; has { // Unlike delete, this never copies the key.
+		if _, has := l.rows[string(written[i].Key)]; has { //nolint:staticcheck // Unlike delete, this never copies the key.
 			delete(l.rows, string(written[i].Key))
 		}
 	}

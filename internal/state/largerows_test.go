@@ -16,13 +16,13 @@ func TestALargeValueIsReadOnceUntilItChanges(t *testing.T) {
 	}
 	expect := func(p int32, want []byte, mostReads int64) {
 		t.Helper()
-		before := int64(s.traffic.reads.Load())
+		before := s.traffic.reads.Load()
 		for range 100 {
 			if got, err := s.GetCached(p, key); err != nil || !bytes.Equal(got, want) {
 				t.Fatalf("partition %d has %.3q, %v, want %.3q", p, got, err, want)
 			}
 		}
-		if reads := int64(s.traffic.reads.Load()) - before; reads > mostReads {
+		if reads := s.traffic.reads.Load() - before; reads > mostReads {
 			t.Errorf("Pebble was read %d times for %.3q", reads, want)
 		}
 	}
