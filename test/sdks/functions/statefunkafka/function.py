@@ -44,6 +44,7 @@ class Second(State):
     custom: Annotated[object, sf.State(type="sdks.types/changed")] = None
     written: Annotated[str | None, sf.State(expire_after_write=timedelta(minutes=1))] = None
     fresh: str | None = None
+    __removed_keys__ = ("flag",)
 
 
 States = First if DEPLOYMENT == "1" else Second
