@@ -6,11 +6,10 @@ A request has a mark for each rival of each state that its address has stored.
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
-from .._codec.strays import REMOVED_KEYS
+from .._codec.strays import REMOVED_KEYS, removed_keys
 from .._wire.protobuf import field
 from .windows.bound import BoundWindow
 
@@ -25,7 +24,7 @@ def names_of(bound: Bound) -> list[bytes]:
     """All states that a function takes or lets go. The states of windows and workflows are not the program's."""
     if bound.layout is None or bound.is_workflow or isinstance(bound, BoundWindow):
         return []
-    return [*bound.specs, *_removed(bound.layout.cls)]
+    return [*bound.specs, *(key.encode() for key in removed_keys(bound.layout.cls))]
 
 
 def told_names(bound: Bound) -> list[bytes]:
@@ -46,9 +45,3 @@ def refuse_renamed(bound: Bound, states: Iterable[bytes]) -> None:
             "give a renamed field its stored name with Annotated[…, sf.State(name=…)]. "
             f"List what was removed in __removed_keys__ of {bound.layout.cls.__name__}, or set {REMOVED_KEYS}={','.join(old)}"
         )
-
-
-def _removed(cls: Any) -> list[bytes]:
-    listed = getattr(cls, "__removed_keys__", ())
-    names = [*([listed] if isinstance(listed, str) else listed), *os.environ.get(REMOVED_KEYS, "").replace(",", " ").split()]
-    return [name.encode() for name in names]

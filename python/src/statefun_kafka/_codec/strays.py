@@ -21,11 +21,15 @@ REMOVED_KEYS = "STATEFUN_REMOVED_KEYS"
 _Part = tuple[str, Any, Any, Any]
 
 
+def removed_keys(cls: Any) -> list[str]:
+    """The stored keys that the class or the operator lets go."""
+    removed = getattr(cls, "__removed_keys__", ())
+    return [*([removed] if isinstance(removed, str) else removed), *os.environ.get(REMOVED_KEYS, "").replace(",", " ").split()]
+
+
 def is_lost(cls: Any, key: str, written: Any) -> bool:
     """Whether it matters that a class has no field for a stored key."""
-    removed = getattr(cls, "__removed_keys__", ())
-    listed = [*([removed] if isinstance(removed, str) else removed), *os.environ.get(REMOVED_KEYS, "").replace(",", " ").split()]
-    return not _is_zero(written) and key not in listed
+    return not _is_zero(written) and key not in removed_keys(cls)
 
 
 def _is_zero(written: Any) -> bool:
